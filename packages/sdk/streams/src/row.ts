@@ -1,5 +1,4 @@
 import type { RecordHeader } from '@millrace/client'
-import { copyDigits } from './json/long-integers.ts'
 
 /** A record as the functions of an application see it. */
 export interface StreamRecord<K = unknown, V = unknown> {
@@ -50,7 +49,7 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
   readonly isLost: boolean
   /**
    * The JSON bytes from which the value was decoded, or null once a step has replaced the value. Writing these bytes
-   * back preserves numbers that JavaScript would round.
+   * back preserves decimal fractions that a number would round.
    */
   readonly bytes: Uint8Array | null
   private readonly before: V | null | OldValue<V>
@@ -72,7 +71,6 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
     if (typeof this.value !== 'object' || this.value === null) return this
     const { timestamp, headers, bytes, before } = this
     const value = deepCopy(this.value, new Map())
-    copyDigits(this.value, value)
     return new Row(this.key, value, { timestamp, headers, value, bytes }, before)
   }
 

@@ -1,10 +1,11 @@
 import { MillraceError } from '@millrace/base'
 import { type Format, json } from '@millrace/client'
-import { PLAIN_JSON } from '../json/small-json.ts'
+import { decodeTyped, encodeTyped } from '../json/typed-json.ts'
+import { latin1 } from '../task/keys.ts'
 import { WriterSchemas } from '../task/writer-schemas.ts'
 
 /**
- * Combines many values into one result. `state` is stored as JSON, so it must be serializable. Each function returns
+ * Combines many values into one result. `state` is stored, so it must be plain data, which includes `Date`, `Map`, `Set`, bigint and bytes. Each function returns
  * the next state and must not mutate the given one.
  */
 export interface Aggregate<V, R, S = unknown> {
@@ -69,9 +70,11 @@ export function sum<V>(of: (value: V) => number | null | undefined): Reversible<
   return overTerms((value: V) => checkValue('sum', of(value)) ?? 0, {
     kind: 'sum',
     start: () => 0,
-    add: (total, term) => total + term,
-    remove: (total, term) => total - term,
-    merge: (a, b) => a + b,
+    // Earlier releases stored a sum above 2^53 as digits, which are now read as a bigint.
+    add: (total, term) => Number(total) + term,
+    remove: (total, term) => Number(total) - term,
+    merge: (a, b) => Number(a) + Number(b),
+    result: Number,
   })
 }
 
@@ -80,24 +83,24 @@ type Mean = { readonly sum: number; readonly n: number }
 /** The mean; null without values. */
 export function avg<V>(of: (value: V) => number | null | undefined): Reversible<V, number | null, Mean> {
   const change = ({ sum, n }: Mean, term: number | null, by: 1 | -1): Mean =>
-    term === null ? { sum, n } : { sum: sum + by * term, n: n + by }
+    term === null ? { sum, n } : { sum: Number(sum) + by * term, n: n + by }
   return overTerms((value: V) => checkValue('avg', of(value)), {
     kind: 'avg',
     start: () => ({ sum: 0, n: 0 }),
     add: (state, term) => change(state, term, 1),
     remove: (state, term) => change(state, term, -1),
-    merge: (a, b) => ({ sum: a.sum + b.sum, n: a.n + b.n }),
-    result: ({ sum, n }) => (n === 0 ? null : sum / n),
+    merge: (a, b) => ({ sum: Number(a.sum) + Number(b.sum), n: a.n + b.n }),
+    result: ({ sum, n }) => (n === 0 ? null : Number(sum) / n),
   })
 }
 
 /** The smallest number, or the first string in sort order. */
-export function min<V, T extends number | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null> {
+export function min<V, T extends number | bigint | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null> {
   return extreme('min', without(Infinity, of), (a, b) => a < b)
 }
 
 /** The largest number, or the last string in sort order. The result is null without values. */
-export function max<V, T extends number | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null> {
+export function max<V, T extends number | bigint | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null> {
   return extreme('max', without(-Infinity, of), (a, b) => a > b)
 }
 
@@ -133,6 +136,8 @@ function extreme<V, T>(
 function checkValue<T>(aggregate: string, value: T | null | undefined, other = 'number'): T | null {
   if (value === null || value === undefined) return null
   if (typeof value === 'number' ? Number.isFinite(value) : typeof value === other) return value
+  if (typeof value === 'bigint' && other !== 'number') return value
+  if (typeof value === 'bigint') throw new TypeError(`${aggregate} would round ${value}. Convert it with Number() to accept that.`)
   const expected = other === 'number' ? 'a number' : `a number or a ${other}`
   throw new TypeError(`${aggregate} needs ${expected}, not ${typeof value === 'object' ? 'an object' : String(value)}`)
 }
@@ -149,8 +154,8 @@ export function collect<V, T>(of: (value: V) => T = whole as (value: V) => T): R
     add: (list, term) => [...list, term],
     remove(list, term) {
       // A stored list has null in place of undefined.
-      const text = JSON.stringify(term ?? null)
-      const at = list.findIndex((item) => JSON.stringify(item ?? null) === text)
+      const text = latin1(encodeTyped(term ?? null))
+      const at = list.findIndex((item) => latin1(encodeTyped(item ?? null)) === text)
       return at < 0 ? list : list.toSpliced(at, 1)
     },
     merge: (a, b) => [...a, ...b],
@@ -233,7 +238,7 @@ export function combine<V>(
       each(({ name, aggregate, split }) => {
         const state = states === undefined ? aggregate.start() : states[name]
         if (split === undefined || terms?.[name] === undefined) return aggregate.add(state, value)
-        return split.terms.add(state, withTypes(terms[name], split, value))
+        return split.terms.add(state, terms[name])
       }),
     remove: (states, value, terms) =>
       each(({ name, aggregate, split }) =>
@@ -260,9 +265,9 @@ export function statesFormat<T>(
   const schemas = WriterSchemas.of(readerSchema)
   return {
     readerSchema,
-    encode: (entry) => schemas.withTag(PLAIN_JSON.encode(entry)),
+    encode: (entry) => schemas.withTag(encodeTyped(entry)),
     decode(bytes, { topic }) {
-      const [entry, upgrade] = [PLAIN_JSON.decode(bytes) as T, schemas.upgrader(bytes, topic)]
+      const [entry, upgrade] = [decodeTyped(bytes) as T, schemas.upgrader(bytes, topic)]
       for (const states of statesOf(entry) as Record<string, unknown[] | undefined>[])
         for (const name of collecting) states[name] &&= states[name].map((value) => upgrade(value))
       return entry
@@ -274,18 +279,4 @@ interface Part<V> {
   readonly name: string
   readonly aggregate: Aggregate<V, unknown>
   readonly split: Split | undefined
-}
-
-/**
- * Recovers the dates and byte arrays that a term (see `Terms`) lost when it was stored as JSON. Recomputes the term
- * from `value`, and returns the new term if its JSON equals the stored term's. Otherwise returns the stored term.
- */
-function withTypes(term: unknown, { of }: Split, value: unknown): unknown {
-  if (typeof term === 'number') return term
-  try {
-    const own = of(value)
-    return JSON.stringify(own) === JSON.stringify(term) ? own : term
-  } catch {
-    return term
-  }
 }

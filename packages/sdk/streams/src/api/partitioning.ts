@@ -3,7 +3,6 @@
 // and gets them through the functions of this file. `run/partitions/` deals with input topics that break the rule.
 import { type Format, type FormatContext, text } from '@millrace/client'
 import type { Detour, OperatorFactory } from '../graph/node.ts'
-import { asInTasks } from '../json/small-json.ts'
 import { Row, type StreamRecord } from '../row.ts'
 import { digest, EmittedRows, emittedStore } from '../steps/emitted-rows.ts'
 import { asText } from '../steps/foreign-key.ts'
@@ -45,7 +44,7 @@ export function partitionByLookup<K, V>(
   origin: Origin<K, V>,
   { step, like, selectKey }: Target & { readonly selectKey: (value: unknown, record: StreamRecord) => unknown },
 ): Origin<K, V> {
-  const keys = asInTasks(forState<unknown>(origin.key))
+  const keys = forState<unknown>(origin.key)
   // As a value, the key names its schema, so that a version with another key schema can convert it.
   const context: FormatContext =
     keys.readerSchema === undefined

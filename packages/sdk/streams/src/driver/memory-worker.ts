@@ -16,7 +16,6 @@ export interface MemoryWorkerOptions {
   readonly now: number
   readonly idleMs: number
   readonly cacheBytes: number
-  readonly strictGuards?: boolean
   readonly failed: (error: StepError) => void
 }
 
@@ -146,7 +145,6 @@ export class MemoryWorker {
       cacheBytes,
       freezes: true,
       checksState: true,
-      strictGuards: this.options.strictGuards,
       writers: writerTasks(topology, subTopology, () => partitions),
       times,
     })

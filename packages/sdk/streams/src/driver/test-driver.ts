@@ -1,6 +1,6 @@
 import { getOrInsert, MillraceError } from '@millrace/base'
 import type { ConsumedRecord, RecordHeader } from '@millrace/client'
-import { asInTasks } from '../json/small-json.ts'
+import { SmallJson } from '../json/small-json.ts'
 import type { App } from '../api/app.ts'
 import { any, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, durationMs } from '../duration.ts'
@@ -229,7 +229,7 @@ export class TestStore<K, V> {
     const { keys, value, shown = (stored: unknown) => stored, role, name: topic } = this.spec
     const decoded = this.worker.entries(topic).flatMap(([key, entry]): StoredEntry<K, V>[] => {
       const found: unknown = keys.decode(Buffer.from(key, 'latin1'), { topic, part: 'key' })
-      const result = shown(asInTasks(value).decode(entry.value, { topic, part: 'value' })) as V
+      const result = shown(SmallJson.for(value).decode(entry.value, { topic, part: 'value' })) as V
       if (result === undefined) return []
       return role === 'windows'
         ? [{ ...(found as { key: K; start: number }), value: result }]

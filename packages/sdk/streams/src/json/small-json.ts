@@ -1,6 +1,6 @@
 import { type Format, type FormatContext, json, type PlainFormat } from '@millrace/client'
-import { originalBytes, rememberDigits } from './long-integers.ts'
 import { objectReader, type Read, readScalar } from './reader.ts'
+import { decodeTyped, encodeTyped } from './typed-json.ts'
 import { SMALL_BYTES, writeSmall } from './writer.ts'
 
 /** The maximum number of object shapes (field lists) with a generated reader, per topic or store. */
@@ -11,42 +11,37 @@ const MAX_SHAPES = 8
  */
 const BACKOFF = 16
 
-/** Tasks compute with rounded numbers, and keep the digits of unchanged values in `long-integers.ts`. */
-export const PLAIN_JSON: PlainFormat<unknown> = json({ lossy: true })
-
-/** Returns a format that decodes and encodes as the tasks do, for code that runs outside them. */
-export function asInTasks<T>(format: Format<T>): Format<T> {
-  return format === json() ? (PLAIN_JSON as Format<T>) : format
-}
+const EXACT: PlainFormat<unknown> = json()
 
 /**
- * A faster equivalent of `PLAIN_JSON` for small values, for which `JSON.parse` and `JSON.stringify` would take much of
- * a task's time. An instance specializes itself for the field names that it sees, so each topic and store has its own.
+ * A faster equivalent of `json()` for small values, for which `JSON.parse` and `JSON.stringify` would take much of a
+ * task's time. An instance specializes itself for the field names that it sees, so each topic and store has its own.
  */
 export class SmallJson implements PlainFormat<unknown> {
+  readonly keepsTypes: boolean
   private readonly readers: Read[] = []
   private skippedReads = 0
   private skippedWrites = 0
-  private readonly keepsDigits: boolean
 
-  /** With `keepsDigits`, decoded values keep their long integers even if they are stored. */
-  constructor({ keepsDigits = true } = {}) {
-    this.keepsDigits = keepsDigits
+  /** With `keepsTypes`, values are `typed-json.ts`, which only the application's own topics and stores may hold. */
+  constructor({ keepsTypes = true } = {}) {
+    this.keepsTypes = keepsTypes
   }
 
   /** Replaces `json()` with a new `SmallJson`, and returns any other format unchanged. */
-  static for<T>(format: Format<T>, options?: { readonly keepsDigits: boolean }): Format<T> {
-    return asInTasks(format) === PLAIN_JSON ? (new SmallJson(options) as Format<T>) : format
+  static for<T>(format: Format<T>, options?: { readonly keepsTypes: boolean }): Format<T> {
+    return format === EXACT ? (new SmallJson(options) as Format<T>) : format
   }
 
   encode(value: unknown, context?: FormatContext): Uint8Array {
+    if (this.skippedWrites > 0) this.skippedWrites--
+    else {
+      const bytes = writeSmall(value)
+      if (bytes !== undefined) return bytes
+      this.skippedWrites = BACKOFF
+    }
     // Equal keys must have equal bytes, wherever they come from.
-    const original = context?.part === 'value' ? originalBytes(value) : undefined
-    if (original !== undefined) return original
-    if (this.skippedWrites > 0 && this.skippedWrites-- > 0) return PLAIN_JSON.encode(value)
-    const bytes = writeSmall(value)
-    if (bytes === undefined) this.skippedWrites = BACKOFF
-    return bytes ?? PLAIN_JSON.encode(value)
+    return this.keepsTypes && context?.part !== 'key' ? encodeTyped(value) : EXACT.encode(value)
   }
 
   decode(bytes: Uint8Array): unknown {
@@ -61,9 +56,7 @@ export class SmallJson implements PlainFormat<unknown> {
   }
 
   private parse(bytes: Uint8Array): unknown {
-    const value = PLAIN_JSON.decode(bytes)
-    if (this.keepsDigits) rememberDigits(value, bytes)
-    return value
+    return this.keepsTypes ? decodeTyped(bytes) : EXACT.decode(bytes)
   }
 
   /** Tries each reader in turn. The one that matches moves up one position, so frequent shapes are tried first. */
@@ -90,8 +83,8 @@ function isFlat(value: unknown): value is Readonly<Record<string, unknown>> {
   return true
 }
 
-/** Returns a copy of the value as it is after a round trip through JSON. */
+/** Returns a copy of the value as it is read back from a state store. */
 export function throughJson(value: unknown): unknown {
   if (isScalar(value)) return value
-  return isFlat(value) ? { ...value } : JSON.parse(JSON.stringify(value))
+  return isFlat(value) ? { ...value } : decodeTyped(encodeTyped(value))
 }

@@ -97,8 +97,9 @@ function ascii(bytes: Uint8Array, start: number, text: string): number {
 }
 
 function number(bytes: Uint8Array, start: number, value: number): number {
+  // Larger numbers may be read back as bigints, and JSON has none that are not finite.
   if (!(value >= 0 && value < 1e15 && Math.floor(value) === value))
-    return ascii(bytes, start, Number.isFinite(value) ? `${value}` : 'null')
+    return Math.abs(value) <= Number.MAX_SAFE_INTEGER ? ascii(bytes, start, `${value}`) : FAILED
   let end = start + 1
   for (let bound = 10; bound <= value; bound *= 10) end++
   // The digits are computed in two halves, because integers of 32 bits divide much faster.

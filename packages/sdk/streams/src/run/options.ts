@@ -45,10 +45,11 @@ export interface RunOptions extends StreamsConnection {
    */
   readonly dropState?: readonly string[]
   /**
-   * Whether the worker refuses to do what it otherwise warns about: to run a step whose inputs may not be
-   * co-partitioned, to store a value that its format would change, to keep table rows that may have been deleted, and
-   * to re-create a deleted topic. Default: false.
+   * The tables that keep the rows which their topics lack, after a downtime in which tombstones may have expired. By
+   * default, the worker stops if it cannot tell such a row from a deleted one.
    */
+  readonly keepRows?: readonly string[]
+  /** Has no effect. The worker always stops or waits where results could be wrong. */
   readonly strictGuards?: boolean
   /**
    * The number of standby replicas per task. A standby is a copy of the task's state on another worker, which lets that
@@ -96,11 +97,10 @@ export interface RunOptions extends StreamsConnection {
 /** Options of `app.check`. It accepts and ignores the other options of `app.run`. */
 export type CheckOptions = Pick<RunOptions, keyof StreamsConnection | 'dropState' | 'strictGuards'>
 
-type Defaulted = 'stateDir' | 'guarantee' | 'onError' | 'onOutOfRange' | 'dropState' | 'standbys' | 'address' | 'log'
+type Defaulted = 'stateDir' | 'guarantee' | 'onError' | 'onOutOfRange' | 'dropState' | 'keepRows' | 'standbys' | 'address' | 'log'
 
 export interface RunSettings extends Required<Pick<RunOptions, Defaulted>> {
   readonly connection: Connection
-  readonly strictGuards: boolean
   readonly clock: { now(): number } | null
   readonly snapshots: { readonly storage: SnapshotStorage; readonly everyMs: number } | null
   readonly deadLetterTopic: string | null
@@ -120,6 +120,7 @@ const RUN = optionNames<RunOptions>(
     onError: anyOr(optionNames<{ readonly deadLetter: string }>({ deadLetter: any })),
     onOutOfRange: any,
     dropState: any,
+    keepRows: any,
     strictGuards: argument.optional(argument.flag),
     standbys: any,
     snapshots: anyOr(optionNames<SnapshotOptions>({ to: any, every: any })),
@@ -154,7 +155,7 @@ export function runSettings(world: World, options: RunOptions, application: stri
     onError: options.onError ?? 'fail',
     onOutOfRange: options.onOutOfRange ?? 'fail',
     dropState,
-    strictGuards: options.strictGuards ?? false,
+    keepRows: [options.keepRows ?? []].flat(),
     standbys: options.standbys ?? 0,
     snapshots: options.snapshots === undefined ? null : snapshotSettings(options.snapshots),
     address: options.address ?? '',

@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto'
 import { MillraceError } from '@millrace/base'
 import { type Format, json } from '@millrace/client'
+import { encodeTyped } from '../json/typed-json.ts'
 import { NO_HEADERS, Row, type StreamRecord } from '../row.ts'
 import type { Job } from '../task/jobs.ts'
 import { plainKeys } from '../task/keys.ts'
@@ -17,6 +18,11 @@ export type Emission = readonly unknown[]
  */
 export function emittedStore(name: string, key: Format<unknown>, owner: string): StoreSpec {
   return { name, keys: plainKeys(key), value: json(), role: 'internal', isAdded: true, writeOrder: 'first', owner }
+}
+
+/** Whether two values would be stored alike. */
+export function isSameValue(a: unknown, b: unknown): boolean {
+  return Buffer.compare(encodeTyped(a), encodeTyped(b)) === 0
 }
 
 export function digest(text: string): string {
@@ -103,7 +109,7 @@ export class EmittedRows<E extends Emission> {
   private reconcile(key: unknown): void {
     const before = this.emitted.get(key) ?? null
     const { row, after } = this.recompute(key, before) ?? {}
-    if (row === undefined || after === undefined || JSON.stringify(before) === JSON.stringify(after)) return
+    if (row === undefined || after === undefined || isSameValue(before, after)) return
     this.context.resume(row, null, () => {
       if (after === null) this.emitted.delete(key, row.timestamp)
       else this.emitted.set(key, after, row.timestamp)

@@ -135,7 +135,9 @@ const NO_TOPIC: FormatContext = { topic: '', part: 'key' }
  * encoded bytes, with a prefix that keeps it from colliding with a string key.
  */
 function toKeyId<K>(key: K, format: Format<K>): string | number {
-  if (typeof key === 'number') return key
+  if (typeof key === 'number' && Math.abs(key) <= Number.MAX_SAFE_INTEGER) return key
+  // JSON has one kind of number, so equal numbers and bigints are the same key.
+  if (typeof key === 'bigint' && Number.isSafeInteger(Number(key)) && format instanceof SmallJson) return Number(key)
   if (typeof key === 'string') return key.charCodeAt(0) <= 1 ? `\u0001${key}` : key
   return `\u0000${Buffer.from(format.encode(key, NO_TOPIC)).toString('latin1')}`
 }

@@ -1,6 +1,7 @@
 import type { Format, FormatContext } from '@millrace/client'
 import { SmallJson } from '../json/small-json.ts'
 import { partKeys, type PartKey } from './keys.ts'
+import { keepsTypes } from './lost-types.ts'
 import { forState } from './state-format.ts'
 import type { Store, StoreSpec } from './store.ts'
 import { RefusedError } from './topic-limits.ts'
@@ -110,10 +111,11 @@ export function listStore<K, T>(name: string, key: Format<K>, value: Format<T>):
 const ITEM_HEADER = 13
 
 /** Encodes a part as the number of the list's last part (int32), followed by the items. */
-export function chunkFormat<T>(given: Format<T>): Format<Chunk<T>> {
+export function chunkFormat<T>(given: Format<T>): Format<Chunk<T>> & { readonly keepsTypes: boolean } {
   const format = SmallJson.for(forState(given))
   return {
     readerSchema: format.readerSchema,
+    keepsTypes: keepsTypes(format),
     encode({ items, last }, context) {
       const values = items.map(({ value }) => (value === null ? null : format.encode(value, context)))
       const bytes = Buffer.allocUnsafe(values.reduce((size, value) => size + ITEM_HEADER + (value?.length ?? 0), 4))

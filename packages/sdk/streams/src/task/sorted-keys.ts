@@ -2,7 +2,6 @@ import type { Description } from '../graph/describe.ts'
 import type { Node } from '../graph/node.ts'
 import { buildOutline } from '../graph/outline.ts'
 import { buildTopology, joinedTopics, type Topology } from '../graph/topology.ts'
-import { asInTasks } from '../json/small-json.ts'
 import { sortedFormat } from './keys.ts'
 
 /**
@@ -28,7 +27,7 @@ export function withSortedKeys(topology: Topology, stored?: Description): Topolo
     // Formats with a schema need no sorting, because the schema fixes the field order.
     const isFixed = node.kind === 'source' || !own.has(node.topic) || fixed.has(node.topic)
     if (isFixed || node.partitionOf !== undefined || node.key.prepareEncode !== undefined) return node
-    return { ...node, partitionKey: sortedFormat(asInTasks(node.key)) }
+    return { ...node, partitionKey: sortedFormat(node.key) }
   }
   return {
     ...buildTopology(name, nodes.map(sorted)),

@@ -57,8 +57,8 @@ export class Source {
     // waiting for that commit.
     const timeoutMs = node.at === 'arrival' ? ARRIVAL_IDLE_MS + 2 * commitMs : Math.max(idleMs, 2 * commitMs)
     const options = { now, idleMs: timeoutMs, times: times?.[node.name] ?? {} }
-    const value = SmallJson.for(node.value, { keepsDigits: subTopology.stores.length > 0 })
-    this.node = { ...node, key: SmallJson.for(node.key), value }
+    const value = SmallJson.for(node.value, { keepsTypes: node.role === 'repartition' })
+    this.node = { ...node, key: SmallJson.for(node.key, { keepsTypes: false }), value }
     this.keepMs = node.role === 'repartition' ? -Infinity : maxRetention(node, subTopology)
     const partitions = merged?.get(node.topic)
     this.watermark =

@@ -3,9 +3,9 @@ import type { Format, FormatContext, RecordHeader } from '@millrace/client'
 import { SmallJson } from '../json/small-json.ts'
 import type { StoredDetails } from '../row.ts'
 import type { KeyCodec } from './keys.ts'
-import { findLostType, mayLoseType } from './lost-types.ts'
+import { findLostType, keepsTypes, mayLoseType } from './lost-types.ts'
 import { withOwnBytes } from './own-bytes.ts'
-import { extendedJson } from './state-format.ts'
+import { extendedJson } from '../json/extended-json.ts'
 import { asBytes, INTERNAL_BYTES, NO_LIMITS, RefusedError, sizeRefusal, type TopicLimits } from './topic-limits.ts'
 
 /**
@@ -124,9 +124,6 @@ const ENTRY_BYTES = 200
  */
 const SAMPLE_INTERVAL = 61
 
-/** Every Nth stored value is read back, to find formats that change their values. */
-const READ_BACK_INTERVAL = 1021
-
 interface Entry<K, V> extends StoreEntry<V> {
   readonly key: K
   value: V | undefined
@@ -154,9 +151,6 @@ export interface StoreOptions {
   readonly checks?: boolean
   /** Whether a crash can leave a commit partially written. */
   readonly mayRepeat?: boolean
-  /** Whether a value that its format would change cannot be stored. Otherwise it only causes a warning. */
-  readonly strictGuards?: boolean
-  readonly warn?: ((message: string) => void) | undefined
 }
 
 /**
@@ -188,9 +182,6 @@ export class TaskStore<K, V> implements Store<K, V> {
   private readonly limits: () => TopicLimits
   private readonly checks: boolean
   private readonly partialMark: StoreSpec<K, V>['partialMark']
-  private readonly warn: StoreOptions['warn']
-  private readonly strictGuards: boolean
-  private untilReadBack = 0
   private recent = new Entries<K, V>()
   private older = new Entries<K, V>()
   private dirty: Entry<K, V>[] = []
@@ -210,8 +201,6 @@ export class TaskStore<K, V> implements Store<K, V> {
     this.freezes = freezes
     this.limits = limits
     this.checks = checks
-    this.warn = options.warn
-    this.strictGuards = options.strictGuards === true
     this.partialMark = options.mayRepeat === true ? spec.partialMark : undefined
     this.context = { key: { topic, part: 'key' }, value: { topic, part: 'value' } }
   }
@@ -333,25 +322,14 @@ export class TaskStore<K, V> implements Store<K, V> {
     entry.isStored = change.value !== null
     entry.value = withOwnBytes(entry.value, bytes)
     entry.headers = withOwnBytes(entry.headers, bytes)
-    if (change.value !== null && this.untilReadBack-- === 0) this.readBack(entry.value, change.value)
     return change
-  }
-
-  private readBack(value: unknown, bytes: Uint8Array): void {
-    if (this.warn === undefined) return
-    try {
-      this.checkTypes(value, bytes)
-      this.untilReadBack = READ_BACK_INTERVAL
-    } catch (error) {
-      this.warn(`the results of ${this.spec.name} can change after a restart: ${errorMessage(error)}`)
-    }
   }
 
   private checkTypes(value: unknown, bytes: Uint8Array): void {
     const { name, value: format } = this.spec
     const lost = findLostType(value, format.decode(bytes, this.context.value))
     if (lost !== null)
-      throw new TypeError(`the format of the state store ${name} does not preserve ${lost}. Store plain JSON data.`)
+      throw new TypeError(`the format of the state store ${name} does not preserve ${lost}. Store it with json().`)
   }
 
   private withPartialMark(changes: StoreChange[]): StoreChange[] {
@@ -393,7 +371,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     const size = key.length + (bytes?.length ?? 0) + (rowHeaders?.length ?? 0)
     const problem = sizeRefusal(this.limits(), size + INTERNAL_BYTES)
     if (problem !== null) throw new RefusedError(`the value in the state store ${store} ${problem}`)
-    if (this.strictGuards && bytes !== null && mayLoseType(value)) this.checkTypes(value, bytes)
+    if (bytes !== null && !keepsTypes(format) && mayLoseType(value)) this.checkTypes(value, bytes)
     const order = writeOrder === 'around' ? (bytes === null ? 'last' : 'first') : writeOrder
     return { store, key, value: bytes, timestamp, order, rowHeaders }
   }

@@ -8,7 +8,6 @@ import { FanOut } from './fan-out.ts'
 import { followedBy, Jobs } from './jobs.ts'
 import { KeyScan } from './key-scan.ts'
 import { keyText, withSortedFields } from './keys.ts'
-import { LongKeys } from './long-keys.ts'
 import { isForeign } from './merged-watermark.ts'
 import { Pending } from './pending.ts'
 import { sinkOperator } from './sink.ts'
@@ -56,7 +55,6 @@ export class Task {
    */
   private readonly markers = new Map<string, string>()
   private readonly changes: Changes
-  private readonly longKeys: LongKeys
   /** The function that expires overdue values, for each table with a TTL. */
   private readonly expirers = new Map<string, StepContext['expireJoined']>()
   private readonly equalKey: StepContext['equalKey']
@@ -98,14 +96,12 @@ export class Task {
         const read: ReadCommitted = (key) => host.read(spec.name, key)
         const topic = changelogTopic(application, spec)
         const limits = (): TopicLimits => this.limits(topic)
-        const guards = { freezes, checks, strictGuards: options.strictGuards === true, warn: host.warn }
-        return [spec.name, new TaskStore(spec, topic, { read, capacity, limits, mayRepeat, ...guards })]
+        return [spec.name, new TaskStore(spec, topic, { read, capacity, limits, mayRepeat, freezes, checks })]
       }),
     )
     this.equalKey = options.hasSortedKeys === true ? withSortedFields : (key) => key
     this.keyId = (key) => keyText(this.equalKey(key))
     this.changes = new Changes(this.keyId)
-    this.longKeys = new LongKeys(options)
     this.sinks = subTopology.sinks
     this.sources = subTopology.sources.map((node) => new Source(node, options))
     this.ordering = joinedFirst(this.sources, subTopology)
@@ -286,7 +282,7 @@ export class Task {
       else if (node.kind === 'sink') {
         const send: TaskHost['send'] = (record) => {
           if (node.role !== 'topic') this.markers.set(node.topic, '')
-          host.send(this.longKeys.restore(node, record, errors.input))
+          host.send(record)
         }
         const to = { send, limits: () => this.limits(node.topic), now: () => this.wallClock }
         receivers.set(node.name, errors.guard(node.name, sinkOperator(node, to, this.pendingWork(node.name))))
@@ -367,9 +363,7 @@ export class Task {
     const { time, isIdle } = source.watermark
     let row: Row | null = null
     try {
-      const decoded = source.read(record, this.clock)
-      this.longKeys.check(source.node, record)
-      row = decoded
+      row = source.read(record, this.clock)
     } catch (error) {
       this.errors.fail(source.node.name, null, error)
     }

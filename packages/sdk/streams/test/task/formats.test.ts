@@ -4,7 +4,8 @@ import { assert, bigInt, constantFrom, date, dictionary, letrec, oneof, property
 import { expect, it } from 'vitest'
 import type { SourceNode } from '../../src/graph/node.ts'
 import { prepareRecord } from '../../src/task/source.ts'
-import { extendedJson, forState } from '../../src/task/state-format.ts'
+import { extendedJson } from '../../src/json/extended-json.ts'
+import { forState } from '../../src/task/state-format.ts'
 
 /** Returns a format that must load a schema for each value, like a schema registry format. */
 function loading(): Format<Date> & { readonly loaded: Set<string> } {

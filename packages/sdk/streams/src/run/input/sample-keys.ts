@@ -1,5 +1,4 @@
 import type { Client } from '@millrace/client'
-import { asInTasks } from '../../json/small-json.ts'
 import { tableSource } from '../../graph/topology.ts'
 import { orNothing } from '../../steps/tables.ts'
 import { isJson } from '../../task/as-read.ts'
@@ -26,7 +25,7 @@ export async function readSampleKeys(deps: SampleKeysDeps): Promise<ReadonlyMap<
     const { topic } = source
     if (!progress.offsets.some((position) => position.topic === topic && position.offset > 0)) continue
     for await (const { key } of client.consumer({ assign: [{ topic, partition }], until: 'end', signal })) {
-      const sample = key && orNothing(() => asInTasks(source.key).decode(key, { topic, part: 'key' })).value
+      const sample = key && orNothing(() => source.key.decode(key, { topic, part: 'key' })).value
       if (sample === null) continue
       samples.set(name, sample)
       break

@@ -1,11 +1,11 @@
 import { MillraceError, pluralize } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { hasMissingOffset } from '@millrace/client/internal'
-import { asInTasks } from '../../json/small-json.ts'
 import { isEnvironmentError } from '../../errors.ts'
 import type { SourceNode } from '../../graph/node.ts'
 import { type SubTopology, tableSource } from '../../graph/topology.ts'
-import { keyText, latin1 } from '../../task/keys.ts'
+import { isJson } from '../../task/as-read.ts'
+import { keyText, latin1, withFieldOrder } from '../../task/keys.ts'
 import type { StoreSpec } from '../../task/store.ts'
 import { eachPartition, type InputPosition } from '../input/input.ts'
 import type { RunSettings } from '../options.ts'
@@ -24,7 +24,7 @@ export interface LostTombstonesDeps {
   readonly progress: Progress & { readonly warnings?: readonly string[] }
 }
 
-type SearchDeps = LostTombstonesDeps & { readonly settings: Pick<RunSettings, 'log' | 'strictGuards'> }
+type SearchDeps = LostTombstonesDeps & { readonly settings: Pick<RunSettings, 'log' | 'keepRows'> }
 
 const PAGE_SIZE = 5_000
 const MAX_NAMED_KEYS = 20
@@ -97,9 +97,12 @@ async function* findTombstones(
   if (source === undefined) return
   const context = { topic, part: 'key' } as const
   const present = new Set<string>()
+  // Stored keys have sorted fields. A tombstone needs the order in which its row was written, to replace it downstream.
+  let sample: unknown
   const assign = [merged === undefined ? { topic, partition } : { topic }]
   for await (const { key, headers } of client.consumer({ assign, until: 'end' })) {
     const found = key === null ? undefined : await decodeKey(source, key, headers)
+    sample ??= found
     if (found !== undefined) present.add(latin1(keys.encode(found, context)))
   }
   const isProven = await provesDeletion(deps, start)
@@ -107,13 +110,14 @@ async function* findTombstones(
   for await (const entries of state.pages(name, { limit: PAGE_SIZE }))
     for (const { key: stored, timestamp } of entries) {
       if (present.has(latin1(stored))) continue
-      const lost: unknown = keys.decode(stored, context)
+      const decoded: unknown = keys.decode(stored, context)
+      const lost = isJson(source.key) ? withFieldOrder(decoded, sample) : decoded
       if (!isProven) {
         if (kept.count++ < MAX_NAMED_KEYS) kept.keys.push(keyText(lost))
         continue
       }
       await source.key.prepareEncode?.(lost, context)
-      const key = asInTasks(source.key).encode(lost, context)
+      const key = source.key.encode(lost, context)
       await source.key.prepareDecode?.(key, context)
       yield { topic, partition, offset, key, value: null, timestamp, headers: [] }
     }
@@ -138,9 +142,9 @@ function reportKept(
 ): void {
   const named = `${keys.join(', ')}${count > keys.length ? ', …' : ''}`
   const problem = `table ${table} keeps ${pluralize(count, 'row')} that the topic ${topic} lacks (${named}), and cannot tell a removal by retention from a deletion whose tombstone has expired`
-  if (settings.strictGuards)
+  if (!settings.keepRows.includes(table))
     throw new MillraceError('REQUEST_REFUSED', `The ${problem}.`, {
-      fix: 'Write each of these keys to the topic again, with its value or as a tombstone. To keep all these rows, run the application once without strictGuards.',
+      fix: `Write each of these keys to the topic again, with its value or as a tombstone. To keep all these rows, add ${table} to keepRows.`,
     })
   settings.log.warn({ topic, partition }, `the ${problem}: write a tombstone for each key that was deleted`)
 }
@@ -157,7 +161,7 @@ async function decodeKey(
   const context = { topic, part: 'key', headers } as const
   try {
     await format.prepareDecode?.(bytes, context)
-    return asInTasks(format).decode(bytes, context)
+    return format.decode(bytes, context)
   } catch (error) {
     if (isEnvironmentError(error)) throw error
     return undefined

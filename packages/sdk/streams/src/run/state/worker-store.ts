@@ -1,4 +1,4 @@
-import { asInTasks } from '../../json/small-json.ts'
+import { SmallJson } from '../../json/small-json.ts'
 import type { StoreSpec } from '../../task/store.ts'
 import { paginate, type StateEntry } from './state.ts'
 import type { KeyRange } from '../world.ts'
@@ -77,7 +77,7 @@ export class WorkerStore<K, V> {
     for await (const page of paginate(read, { ...this.toKeyRange(range), limit: PAGE, reverse }))
       for (const { key, value } of page) {
         const found = this.decodeKey(key, range)
-        const result = found === null ? undefined : shown(asInTasks(format).decode(value, context))
+        const result = found === null ? undefined : shown(SmallJson.for(format).decode(value, context))
         if (found !== null && result !== undefined) yield { ...found, value: result as V }
       }
   }

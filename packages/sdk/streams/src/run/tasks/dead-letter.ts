@@ -1,6 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import type { RecordHeader } from '@millrace/client'
-import { extendedJson } from '../../task/state-format.ts'
+import { extendedJson } from '../../json/extended-json.ts'
 import type { StepError } from '../../task/step-error.ts'
 import {
   rejectionReason,

@@ -162,7 +162,6 @@ export class TaskLoop implements Disposable {
       merged: new Map(progress.offsets.flatMap(({ topic, merged }) => (merged ? [[topic, merged.starts.length]] : []))),
       gracePeriods: deps.gracePeriods,
       checksState: written.checksState,
-      strictGuards: settings.strictGuards,
       times: progress.times,
       adopting: progress.adopting,
     })
