@@ -104,6 +104,13 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
   }
 }
 
+/** A tombstone of a stream's topic. It passes the functions of the application by, because they expect a value. */
+export class Tombstone extends Row<unknown, null> {
+  constructor(key: unknown, from: RowSource) {
+    super(key, null, from)
+  }
+}
+
 /** Returns a placeholder record for reporting an error in a timer or a closing window, which have no input record. */
 export function timerRow(key: unknown, timestamp: number): StreamRecord {
   return { key, value: null, timestamp, headers: NO_HEADERS }

@@ -1,4 +1,4 @@
-import { MillraceError } from '@millrace/base'
+import { argument, MillraceError } from '@millrace/base'
 import type { Format, RecordHeader } from '@millrace/client'
 import { text } from '@millrace/client'
 import { any, checkOptions, optionNames } from '../arguments.ts'
@@ -62,6 +62,11 @@ export interface StreamOptions<K, V> extends InputOptions<K, V> {
    * time of processing, or a function that extracts the time from the value.
    */
   readonly at?: 'timestamp' | 'arrival' | ((value: V, headers: readonly RecordHeader[]) => Date | number)
+  /**
+   * With `forward`, the default, a tombstone passes the functions of stateless steps by. `to` writes it, and `toTable`
+   * deletes its key. With `skip`, it is ignored.
+   */
+  readonly tombstones?: 'forward' | 'skip'
 }
 
 /** Records that come straight from a topic are already partitioned by key. */
@@ -69,7 +74,7 @@ const AS_READ = { isRekeyed: false, hasKeyFormat: true }
 const APP = optionNames<AppOptions>({ idle: any })
 const TABLE = optionNames<TableOptions<unknown, unknown>>({ key: any, value: any })
 const NAMED_TABLE = optionNames<NamedTableOptions<unknown, unknown>>({ key: any, value: any, name: any, partitioner: any })
-const STREAM = optionNames<StreamOptions<unknown, unknown>>({ key: any, value: any, at: any, partitioner: any })
+const STREAM = optionNames<StreamOptions<unknown, unknown>>({ key: any, value: any, at: any, partitioner: any, tombstones: argument.optional(argument.oneOf('forward', 'skip')) })
 
 /**
  * Creates an application. Its name is the group ID of its workers and the prefix of its internal topics, so it must not
@@ -99,19 +104,16 @@ export class App {
     this.builder = new Builder(name)
   }
 
-  /**
-   * Creates a stream from one topic, or from several topics that have the same formats. Tombstones are skipped, because
-   * deletions apply only to tables.
-   */
+  /** Creates a stream from one topic, or from several topics that have the same formats. */
   stream<V = Uint8Array, K = string>(
     topic: string | readonly string[],
     options: StreamOptions<K, V> = {},
   ): Stream<K | null, V> {
     checkOptions('app.stream', STREAM, options)
     const { key, value } = resolveFormats(options)
-    const { partitioner } = options
+    const [partitioner, skipsTombstones] = [options.partitioner, options.tombstones === 'skip']
     const at = (options.at ?? 'timestamp') as TimestampExtractor
-    const inputs = [topic].flat().map((name) => this.source(name, 'stream', { key, value, at, partitioner }))
+    const inputs = [topic].flat().map((name) => this.source(name, 'stream', { key, value, at, partitioner, skipsTombstones }))
     const [first] = inputs
     const [keyTopic] = [topic].flat()
     const input =
@@ -173,7 +175,7 @@ export class App {
     return as === 'json' ? description : as === 'svg' ? diagram(description) : describeAsText(description)
   }
 
-  private source(topic: string, role: SourceNode['role'], decoding: Pick<SourceNode, 'key' | 'value' | 'at' | 'partitioner'>): Input {
+  private source(topic: string, role: SourceNode['role'], decoding: Pick<SourceNode, 'key' | 'value' | 'at' | 'partitioner' | 'skipsTombstones'>): Input {
     checkPartitioner(topic, decoding)
     return this.builder.add({
       kind: 'source',

@@ -25,7 +25,8 @@ export function joinForeignKey(
     values: asText(table.value, { ...context, part: 'value' }),
     emitted: `${name}-emitted-${which}`,
   })
-  const join = { name, keyOf, kind, merge, left: side(left, 'left'), right: side(right, 'right') }
+  const matches = `${name}-matches`
+  const join = { name, matches, keyOf, kind, merge, left: side(left, 'left'), right: side(right, 'right') }
 
   const subscribing = builder.step({
     type: 'subscribe',
@@ -58,7 +59,8 @@ export function joinForeignKey(
     partitionOf: (subscriber) => (subscriber as Subscriber).partition,
     fallback: withoutValue,
   })
-  const stores = [tableStore(name, { key: left.key, value: json() })]
+  const results = tableStore(name, { key: left.key, value: json() })
+  const stores = [results, { ...results, name: matches, role: 'internal', isAdded: true, writeOrder: 'first' } as const]
   const input = builder.step({
     type: 'join',
     name,

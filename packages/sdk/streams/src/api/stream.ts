@@ -305,7 +305,7 @@ export class Windowed<K, V, W extends WindowOptions = WindowOptions> {
   }
 }
 
-/** Exposes a step's late records. They are always counted, and are dropped unless the `late` stream is used. */
+/** Exposes a step's late records. Unless the `late` stream is used, they go to the topic `APPLICATION-topology-late`. */
 export interface WithLate<K, V> {
   readonly late: Stream<K, V>
 }
@@ -392,7 +392,7 @@ export class Table<K, V> {
     return new Stream<K, V | null>(this.builder, { input, key, value, isRekeyed: false, hasKeyFormat, keyTopic })
   }
 
-  /** Writes the changes to a topic, which can be compacted. The option `key` is the format of the keys. */
+  /** Writes the changes to a topic, which `run` creates as compacted. The option `key` is the format of the keys. */
   to(topic: string, value: Format<V> = this.origin.value, options: { readonly key?: Format<K> } = {}): void {
     checkOptions('table.to', KEY, options)
     const { key = this.origin.key } = options

@@ -148,7 +148,8 @@ export function groupedTable<K, V, G>(
 }
 
 /** Writes rows to an output topic. */
-export function writeTo<K, V>(builder: Builder, { input, key, value }: Origin<K, V>, topic: string): void {
+export function writeTo<K, V>(builder: Builder, origin: Origin<K, V> | TableOrigin<K, V>, topic: string): void {
+  const { input, key, value } = origin
   // Reject an invalid format while the topology is being built. At run time, every result would fail to encode, and
   // `onError: 'skip'` would then drop them all.
   for (const [part, format] of Object.entries({ key, value }))
@@ -157,5 +158,5 @@ export function writeTo<K, V>(builder: Builder, { input, key, value }: Origin<K,
         fix: 'Write to(topic, valueFormat, { key: keyFormat }), with formats such as json().',
       })
   const name = builder.uniqueName(`write ${topic}`)
-  builder.add({ kind: 'sink', name, topic, role: 'topic', inputs: [input], key, value: forOutput(value) })
+  builder.add({ kind: 'sink', name, topic, role: 'topic', isTable: 'read' in origin, inputs: [input], key, value: forOutput(value) })
 }

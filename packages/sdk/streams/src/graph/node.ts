@@ -52,7 +52,7 @@ export interface SourceNode {
   /**
    * The role of the source topic:
    *
-   * - `stream`: an input topic whose tombstones are skipped.
+   * - `stream`: an input topic whose records are events.
    * - `table`: an input topic whose tombstones delete their keys.
    * - `global`: the topic of a global table, which every worker reads in full.
    * - `repartition`: an internal topic, written by another sub-topology.
@@ -61,6 +61,7 @@ export interface SourceNode {
   readonly key: Format<unknown>
   readonly value: Format<unknown>
   readonly at: TimestampExtractor
+  readonly skipsTombstones?: boolean
   /** The partitioner that the application declares for the producers of an input topic. */
   readonly partitioner?: Partitioner | undefined
   /** For a repartition topic: how long the steps upstream of it delay their results. */
@@ -75,6 +76,8 @@ export interface SinkNode {
   readonly inputs: readonly [Input]
   readonly key: Format<unknown>
   readonly value: Format<unknown>
+  /** Whether the rows are the changes of a table. */
+  readonly isTable?: boolean
   /** The kind of key format, as in `Description.keyFormats`. */
   readonly keyFormat?: string | undefined
   /** The partition count of an internal topic. By default, it is derived from the input topics. */

@@ -93,6 +93,17 @@ export function topologyTopic(application: string): string {
   return `${application}-topology`
 }
 
+/** The topic that keeps the late records which the application does not read itself. */
+export function lateTopic(application: string): string {
+  return `${topologyTopic(application)}-late`
+}
+
+/** Whether a step can find records late, and nothing reads its output `late`. */
+export function dropsLate({ nodes }: Pick<SubTopology, 'nodes'>, step: Node): boolean {
+  const isRead = nodes.flatMap(inputsOf).some(({ node, output }) => node === step.name && output === 'late')
+  return step.kind === 'step' && step.lateMs !== undefined && !isRead
+}
+
 const GLOBALS = -1
 
 /**

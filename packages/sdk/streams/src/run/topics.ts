@@ -14,7 +14,7 @@ import { incompatibleError } from '../graph/incompatibilities.ts'
 import type { RunSettings } from './options.ts'
 import { wasSetManually } from './resume/offset-metadata.ts'
 import { processedTopic } from './resume/processed-offsets.ts'
-import { changelogTopic, type SubTopology, type Topology, taskId } from '../graph/topology.ts'
+import { changelogTopic, dropsLate, lateTopic, type SubTopology, type Topology, taskId } from '../graph/topology.ts'
 import { checkCounts, countPartitions, type PartitionCounts, type Plan } from './partitions/counts.ts'
 
 /**
@@ -73,10 +73,10 @@ export async function prepareTopics(
         fix: 'A record that keeps failing would be copied without end. Set onError.deadLetter to another topic.',
       },
     )
-  const deadLetters =
-    deadLetterTopic === null
-      ? []
-      : [{ name: deadLetterTopic, configs: { ...DEAD_LETTER_CONFIGS, ...ANY_TIME, ...LARGE } }]
+  const late = topology.nodes.some((node) => dropsLate(topology, node)) ? lateTopic(topology.name) : null
+  const deadLetters = [deadLetterTopic, late].flatMap((name) =>
+    name === null ? [] : { name, configs: { ...DEAD_LETTER_CONFIGS, ...ANY_TIME, ...LARGE } },
+  )
   const outputs = [...resultTopics(topology), ...deadLetters]
   const counts = countPartitions(topology, plan)
   checkCounts(topology, counts, plan.sizes)
@@ -210,7 +210,17 @@ function internalTopics(topology: Topology, counts: PartitionCounts): NewTopic[]
   }))
 }
 
+/**
+ * Brokers delete a segment when its latest timestamp has expired, and a result has its event time. The marker of its
+ * transaction has the present time, and so keeps it for the whole retention, unless the marker starts a new segment
+ * because of that difference. Segments are therefore rolled by size alone.
+ */
+const WHOLE_RETENTION = { 'segment.ms': String(Number.MAX_SAFE_INTEGER), 'segment.bytes': String(128 << 20) }
+
 function resultTopics({ nodes }: Topology): NewTopic[] {
-  const names = nodes.flatMap((node) => (node.kind === 'sink' && node.role === 'topic' ? [node.topic] : []))
-  return [...new Set(names)].map((name) => ({ name, configs: ANY_TIME }))
+  const sinks = nodes.flatMap((node) => (node.kind === 'sink' && node.role === 'topic' ? node : []))
+  return Array.from(Map.groupBy(sinks, ({ topic }) => topic), ([name, own]) => ({
+    name,
+    configs: { ...ANY_TIME, ...(own.every(({ isTable }) => isTable) ? { 'cleanup.policy': 'compact' } : WHOLE_RETENTION) },
+  }))
 }

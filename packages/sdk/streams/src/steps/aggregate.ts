@@ -4,7 +4,7 @@ import { SmallJson } from '../json/small-json.ts'
 import { Row } from '../row.ts'
 import { keyText } from '../task/keys.ts'
 import { termHeaders } from '../task/source.ts'
-import { type StepContext, isIncomplete } from '../task/step-context.ts'
+import { type StepContext, isEmpty } from '../task/step-context.ts'
 import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
 import { emitComputed, emitDeletion, orNothing } from './tables.ts'
 
@@ -59,7 +59,7 @@ export class AggregateOperator {
     const { key, value } = row
     const hasOld = removed !== undefined || row.old !== null
     // A deletion from a table has no value, but must not be dropped: its old value has to be subtracted.
-    if ((key === null || !hasOld) && isIncomplete(row, context)) return
+    if (!hasOld && isEmpty(row, context)) return
     totals.expire(key, row.timestamp)
     const { value: before, timestamp: time, headers } = totals.entry(key)
     const previous = { store, key, value: before, timestamp: time, headers }

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { OperatorFactory } from '../graph/node.ts'
 import { Row } from '../row.ts'
 import type { Chunk } from '../task/lists.ts'
+import { requireKey } from '../task/step-context.ts'
 import { HeldRows } from './held-rows.ts'
 import type { Join } from './stream-join.ts'
 import type { TableReader } from './tables.ts'
@@ -83,7 +84,7 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
     const isEarly = ({ timestamp }: Row): boolean =>
       waitMs !== null && context.watermark() < timestamp + waitMs && context.isPlausible(timestamp)
     return (row, input) => {
-      if (row.key === null) return context.count('withoutKey')
+      requireKey(row)
       if (input === 1) return addVersion(row)
       if (held.isBehind(row) || isEarly(row)) waiting.set(held.add(row, waitMs ?? 0), row.key)
       else join(row)

@@ -1,4 +1,4 @@
-import { Row } from '../row.ts'
+import { Row, Tombstone } from '../row.ts'
 import type { PendingWork, StepContext } from '../task/step-context.ts'
 
 export interface AsyncCalls {
@@ -126,8 +126,13 @@ export class AsyncOperator {
    */
   private async outcomes(rows: readonly Row[]): Promise<(() => void)[]> {
     try {
-      const results = await this.withTimeout(rows)
-      return rows.map((row, index) => () => this.emit(new Row(row.key, results[index], row)))
+      // A tombstone needs no call, but keeps its place among the results.
+      const called = rows.filter((row) => !(row instanceof Tombstone))
+      const results = (called.length === 0 ? [] : await this.withTimeout(called)).values()
+      return rows.map((row) => {
+        const result = row instanceof Tombstone ? null : results.next().value
+        return () => this.emit(row instanceof Tombstone ? row : new Row(row.key, result, row))
+      })
     } catch (error) {
       if (rows.length > 1) return this.oneByOne(rows)
       return rows.map(() => () => {

@@ -2,7 +2,7 @@ import type { CombinedAggregate, States } from '../api/aggregates.ts'
 import type { OperatorFactory } from '../graph/node.ts'
 import { NO_HEADERS, Row } from '../row.ts'
 import type { WindowKey } from '../task/keys.ts'
-import { isIncomplete, forwardLate } from '../task/step-context.ts'
+import { isEmpty } from '../task/step-context.ts'
 import { RefusedError } from '../task/topic-limits.ts'
 import { closingTimers } from './closing-timers.ts'
 import type { WindowBounds } from './window-bounds.ts'
@@ -40,7 +40,6 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): OperatorFa
   return (context) => {
     const states = context.store<WindowKey, States>(step.store)
     const emit = context.output()
-    const late = context.output('late')
     const emitResult = ({ key, start }: WindowKey, state: States, from: Pick<Row, 'timestamp' | 'headers'>): void =>
       emit(new Row(key, { key, start, end: bounds.endOf(start), ...combined.result(state) }, from))
     const close = (end: number, key: unknown, isPast: boolean): void => {
@@ -64,7 +63,7 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): OperatorFa
       onPast: (end, key) => states.delete({ key, start: bounds.startOf(end) }, end - 1),
     })
     return (row) => {
-      if (isIncomplete(row, context)) return
+      if (isEmpty(row, context)) return
       const closed = context.watermark()
       let isLate = true
       let failure: { readonly error: unknown } | null = null
@@ -91,7 +90,7 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): OperatorFa
         }
       }
       if (failure !== null) throw failure.error
-      if (isLate) forwardLate(context, late, row)
+      if (isLate) context.late(row)
     }
   }
 }

@@ -1,11 +1,12 @@
 import type { OperatorFactory } from '../graph/node.ts'
 import { SmallJson } from '../json/small-json.ts'
 import { NO_HEADERS, OldValue, refusePromise, Row } from '../row.ts'
+import type { Job } from '../task/jobs.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { Format, FormatContext } from '@millrace/client'
 import { forState } from '../task/state-format.ts'
 import { withoutTag } from '../task/writer-schemas.ts'
-import { digest, EmittedRows } from './emitted-rows.ts'
+import { digest, EmittedRows, isSameValue } from './emitted-rows.ts'
 import type { Join } from './stream-join.ts'
 import { type Send, type Subscriber, Subscribers } from './subscribers.ts'
 import { emitChange, orNothing, type ReadableTable, StoredRecord } from './tables.ts'
@@ -111,6 +112,8 @@ export interface Side {
 export interface ForeignKeyJoin extends Join {
   /** The name of the step that resolves the responses, and of its store. */
   readonly name: string
+  /** The name of the store that has the `Match` of each left row. */
+  readonly matches: string
   readonly keyOf: ForeignKeyExtractor
   readonly left: Side
   readonly right: Side
@@ -123,14 +126,12 @@ function digestOf({ values }: Side, value: unknown): string {
 
 /**
  * What is recorded for a left row. `from` is its key, and `to` is its foreign key, if any. `digest` is a hash of both
- * the row's value and the join's definition.
+ * the row's value and the join's kind.
  */
 type Referrer = readonly [from: string, digest: string] | readonly [from: string, digest: string, to: string]
 
-export function subscribe({ name, keyOf, kind, merge, left, right }: ForeignKeyJoin): OperatorFactory {
-  // Hash the source text of `merge`, to detect that a new application version has changed it. Comparing its results is
-  // not possible here, because the right values are in other tasks.
-  const version = digest(`${kind} ${String(merge)}`)
+export function subscribe({ name, keyOf, kind, left, right }: ForeignKeyJoin): OperatorFactory {
+  const version = digest(kind)
   return (context) => {
     const emit = context.output()
     const { partition } = context
@@ -210,6 +211,9 @@ export function respond(store: string, right: Side): OperatorFactory {
   }
 }
 
+/** What a result was computed from: the digest of the left value, and the right value in Base64 if there was one. */
+type Match = readonly [left: string, right: string | null]
+
 /** The old value of a row for which `wasLost` is true. */
 const LOST = new OldValue<null>(
   () => null,
@@ -219,12 +223,15 @@ const LOST = new OldValue<null>(
 
 /**
  * Joins the right side's responses (input 0) with the left table (input 1). The results must be stored, because the
- * right values arrive only as messages and cannot be looked up again.
+ * right values arrive only as messages and cannot be looked up again. So are these values: there is no way to tell
+ * whether `merge` has changed, so after each start a background job applies it to all rows, and emits what differs.
  */
-export function resolve({ name: store, keyOf, kind, merge, left: { table }, right }: ForeignKeyJoin): OperatorFactory {
-  const { keys, values } = right
+export function resolve(join: ForeignKeyJoin): OperatorFactory {
+  const { name: store, keyOf, left: leftSide, right } = join
+  const [{ table }, { keys }] = [leftSide, right]
   return (context) => {
     const results = context.store<unknown, unknown>(store)
+    const matches = context.store<unknown, Match>(join.matches)
     const lookup = table.read(context)
     const emit = context.output()
     const reference = references(context, keyOf, keys)
@@ -243,6 +250,7 @@ export function resolve({ name: store, keyOf, kind, merge, left: { table }, righ
       context.changes.during(previous, () => emitChange(emit, result))
       if (error !== undefined) throw error.cause
     }
+    context.inBackground(() => recomputeAll(context, join, change))
     return (row, input) => {
       if (input === 0) context.expireJoined(row.key, row.timestamp)
       const lost = input === 0 && (row.value as SubscriptionResponse).wasLost ? LOST : null
@@ -256,18 +264,52 @@ export function resolve({ name: store, keyOf, kind, merge, left: { table }, righ
         results.get(row.key) === undefined
       )
         change(new Row(row.key, null, row, lost), () => null)
+      const match = (value: string | null): void => {
+        if (left === null) matches.delete(row.key, row.timestamp)
+        else matches.set(row.key, [digestOf(leftSide, left), value], row.timestamp)
+      }
       // A row without a foreign key will receive no response, so update its result now.
-      if (refersTo === null) return change(row, () => (left !== null && kind === 'left' ? merge(left, null) : null))
+      if (refersTo === null) {
+        match(null)
+        return change(row, () => (left === null ? null : merged(join, left, null)))
+      }
       if (input === 1) return
       const { of, value } = row.value as SubscriptionResponse
       if (refersTo.of !== of) return
+      // A result without a match is from an earlier release, whose rows all subscribe again to get one.
+      const earlier = matches.get(row.key) === undefined ? results.get(row.key) : undefined
+      match(value)
+      if (earlier !== undefined && orNothing(() => isSameValue(earlier, merged(join, left, value))).value === true) return
       // Use the left row's timestamp if it is later than the response's. Otherwise the new result could have an older
       // timestamp than the result that it replaces, and a downstream `asOf` join would see the two in the wrong order.
       const source = { timestamp: context.resultTime(row.timestamp, timestamp), headers: row.headers }
-      change(new Row(row.key, null, source, lost), () => {
-        if (value !== null) return merge(left, values.decode(value))
-        return kind === 'left' ? merge(left, null) : null
-      })
+      change(new Row(row.key, null, source, lost), () => merged(join, left, value))
     }
   }
+}
+
+function merged({ kind, merge, right }: ForeignKeyJoin, left: unknown, value: string | null): unknown {
+  if (value !== null) return merge(left, right.values.decode(value))
+  return kind === 'left' ? merge(left, null) : null
+}
+
+/** Corrects the results that this version computes differently. A row whose left value has changed gets a response. */
+function* recomputeAll(context: StepContext, join: ForeignKeyJoin, change: (row: Row, compute: () => unknown) => void): Job {
+  const [results, matches] = [context.store(join.name), context.store<unknown, Match>(join.matches)]
+  const [lookup, referrers] = [join.left.table.read(context), context.store<unknown, Referrer>(join.left.emitted)]
+  let hasFailed = false
+  yield* context.scan(join.matches).each((key) => {
+    const { value: match, timestamp: matchedAt } = matches.entry(key)
+    const [from] = referrers.get(key) ?? []
+    const left = orNothing(() => lookup(key).value).value ?? null
+    if (match === undefined || from === undefined || left === null || digestOf(join.left, left) !== match[0]) return
+    const { value: old = null, timestamp, headers = NO_HEADERS } = results.entry(key)
+    const { value, error } = orNothing(() => merged(join, left, match[1]))
+    hasFailed ||= error !== undefined
+    if (error !== undefined || orNothing(() => isSameValue(old, value)).value !== false) return
+    const row = new Row(join.left.keys.decode(from), null, { timestamp: Math.max(timestamp, matchedAt), headers })
+    context.resume(row, null, () => change(row, () => value))
+  })
+  if (hasFailed)
+    context.warn?.(`the function of ${join.name} fails for some rows, which keep their results until they are written again`)
 }

@@ -9,7 +9,7 @@ import {
   type StreamRecord,
   timerRow,
 } from '../row.ts'
-import type { StepContext } from '../task/step-context.ts'
+import { requireKey, type StepContext } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
 import type { Timers } from '../task/timers.ts'
 import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
@@ -155,7 +155,7 @@ export class ProcessOperator implements ProcessContext {
   }
 
   readonly receive = (row: Row): void => {
-    if (row.key === null) return this.context.count('withoutKey')
+    requireKey(row)
     if (this.held.isBehind(row) || this.hasTimerBefore(row)) this.queues.event.set(this.held.add(row), row.key)
     else this.handle(row)
   }

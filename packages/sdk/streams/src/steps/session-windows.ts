@@ -1,6 +1,6 @@
 import type { States } from '../api/aggregates.ts'
 import { NO_HEADERS, Row, timerRow } from '../row.ts'
-import { type StepContext, isIncomplete, forwardLate } from '../task/step-context.ts'
+import { type StepContext, isEmpty } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
 import type { OnTimer, Timers } from '../task/timers.ts'
 import { RefusedError } from '../task/topic-limits.ts'
@@ -50,7 +50,6 @@ export class SessionOperator {
   /** The timers that delete a session once no record can belong to it any more. */
   private readonly past: Timers
   private readonly emit: (row: Row) => void
-  private readonly late: (row: Row) => void
 
   constructor(context: StepContext, step: WindowStep, gapMs: number) {
     this.context = context
@@ -62,21 +61,20 @@ export class SessionOperator {
     const onPast: OnTimer = (time, key, mark) => (mark === NOT_EMITTED ? this.close(time, key) : this.forget(time, key))
     this.past = context.timers(step.timers, onPast, 'records')
     this.emit = context.output()
-    this.late = context.output('late')
   }
 
   readonly receive = (row: Row): void => {
     const { key, timestamp } = row
-    if (isIncomplete(row, this.context)) return
+    if (isEmpty(row, this.context)) return
     const { value: all = [], timestamp: time } = this.sessions.entry(key)
     if (all.some(({ isClosed, start, end }) => isClosed && start <= timestamp && end >= timestamp))
-      return forwardLate(this.context, this.late, row)
+      return this.context.late(row)
     const merged = all.filter(
       ({ isClosed, start, end }) => !isClosed && start <= timestamp + this.gapMs && end >= timestamp - this.gapMs,
     )
     const start = Math.min(timestamp, ...merged.map((session) => session.start))
     const end = Math.max(timestamp, ...merged.map((session) => session.end))
-    if (end + this.gapMs < this.context.watermark()) return forwardLate(this.context, this.late, row)
+    if (end + this.gapMs < this.context.watermark()) return this.context.late(row)
     const session = { start, end, states: this.states(merged, row.value) }
     const next = [...all.filter((other) => !merged.includes(other)), session].sort((a, b) => a.start - b.start)
     // Only a new session needs a timer. A session that grows keeps its timer, which reschedules itself.

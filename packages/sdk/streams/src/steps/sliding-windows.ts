@@ -1,6 +1,6 @@
 import type { CombinedAggregate, States } from '../api/aggregates.ts'
 import { NO_HEADERS, Row, timerRow } from '../row.ts'
-import { type StepContext, isIncomplete, forwardLate } from '../task/step-context.ts'
+import { type StepContext, isEmpty } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
 import { closingTimers } from './closing-timers.ts'
 import type { WindowStep } from './fixed-windows.ts'
@@ -39,7 +39,6 @@ export class SlidingOperator {
   /** Sets a timer to close a window. `end` is exclusive here: the window's last millisecond plus 1. */
   private readonly setTimer: (end: number, key: unknown) => void
   private readonly emit: (row: Row) => void
-  private readonly late: (row: Row) => void
 
   constructor(context: StepContext, step: WindowStep, sizeMs: number) {
     this.context = context
@@ -53,14 +52,13 @@ export class SlidingOperator {
       onPast: (end, key) => this.forget(end - 1, key),
     })
     this.emit = context.output()
-    this.late = context.output('late')
   }
 
   readonly receive = (row: Row): void => {
     const { key, timestamp: time, value } = row
-    if (isIncomplete(row, this.context)) return
+    if (isEmpty(row, this.context)) return
     const closed = this.context.watermark()
-    if (time + this.sizeMs < closed) return forwardLate(this.context, this.late, row)
+    if (time + this.sizeMs < closed) return this.context.late(row)
     // This record is behind the watermark. Close the windows that are already due before adding it, so that it counts
     // only in windows that are still open. A closed window cannot be updated, because the data of its other records has
     // been dropped.
@@ -73,7 +71,7 @@ export class SlidingOperator {
     // If the record's own window has closed, only an open window of another record can account for it.
     const isOpen = (start: number): boolean => start + this.sizeMs >= firstOpenEnd
     if (time < firstOpenEnd && !this.changedStarts(before.instants, time, false).some(isOpen))
-      return forwardLate(this.context, this.late, row)
+      return this.context.late(row)
     const { instants, isNew } = this.addValue(before.instants, time, value)
     if (isNew) {
       this.setTimer(time + 1, key)

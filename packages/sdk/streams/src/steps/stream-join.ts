@@ -1,6 +1,6 @@
 import { NO_HEADERS, Row } from '../row.ts'
 import { type Item, Lists } from '../task/lists.ts'
-import { type StepContext, isIncomplete, forwardLate } from '../task/step-context.ts'
+import { type StepContext, isEmpty } from '../task/step-context.ts'
 import { closingTimers } from './closing-timers.ts'
 
 export type JoinKind = 'inner' | 'left' | 'outer'
@@ -49,7 +49,6 @@ export class StreamJoinOperator {
   private readonly sides: Readonly<Record<SideName, Side>>
   private readonly setTimer: (end: number, key: unknown) => void
   private readonly emit: (row: Row) => void
-  private readonly late: (row: Row) => void
   /**
    * A key's records are stored in lists, one per time interval of this length. A join window overlaps at most three
    * lists.
@@ -82,7 +81,6 @@ export class StreamJoinOperator {
       onPast: (end, key) => this.clear(end, key),
     })
     this.emit = context.output()
-    this.late = context.output('late')
   }
 
   readonly receive = (row: Row, input: number): void => {
@@ -91,7 +89,7 @@ export class StreamJoinOperator {
     const { records, beforeMs, afterMs, isOuter, emitMatch } = this.sides[side]
     // A record without a key never has a match.
     if (key === null && value !== null && isOuter) return this.emitPair(row, side, null)
-    if (isIncomplete(row, this.context)) return
+    if (isEmpty(row, this.context)) return
     const watermark = this.context.watermark()
     const isClosed = time + afterMs < watermark
     const matches = this.visitMatches(row, side, time - beforeMs, time + afterMs)
@@ -99,7 +97,7 @@ export class StreamJoinOperator {
     // A record that has missed its partners, or may have, is late rather than unmatched.
     const isLate = matches === null || (isClosed && !hasMatch)
     if (hasMatch) this.context.emitEach(row, matches, emitMatch)
-    if (isLate) forwardLate(this.context, this.late, row)
+    if (isLate) this.context.late(row)
     if ((isLate && isClosed) || time + this.keptMs < watermark) return
     const start = this.startOf(time)
     const mark = hasMatch || isLate ? DONE : WAITING

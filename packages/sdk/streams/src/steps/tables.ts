@@ -8,7 +8,7 @@ import {
   type StoredDetails,
   type StreamRecord,
 } from '../row.ts'
-import type { StepContext } from '../task/step-context.ts'
+import { requireKey, type StepContext } from '../task/step-context.ts'
 import type { StoreEntry } from '../task/store.ts'
 import { expiresAt, type Expiry, expiringStore, type OnExpired } from './expiry.ts'
 
@@ -101,7 +101,7 @@ export function storeTable(store: string, expiry: Expiry | null = null): Operato
     const emit = context.output()
     const values = expiringStore(context, store, expiry, emitDeletion(emit))
     return (row) => {
-      if (row.key === null) return context.count('withoutKey')
+      requireKey(row)
       if (row.value === undefined) throw new TypeError('the value is undefined')
       values.expire(row.key, row.timestamp)
       const { value: old, timestamp, headers } = values.entry(row.key)

@@ -28,6 +28,15 @@ export function isPlausible(time: number, realTime: number): boolean {
   return time <= realTime + DAY_MS
 }
 
+/**
+ * Returns the event time that a record shows its input to have reached. No event happens after its record was written,
+ * or in the future, so one producer with a fast clock cannot make the records of the others late.
+ */
+export function reachedTime(eventTime: number, writtenAt: number, realTime: number): number {
+  // A record without a timestamp has -1.
+  return Math.min(eventTime, writtenAt < 0 ? Infinity : writtenAt, realTime)
+}
+
 /** The default of `message.timestamp.after.max.ms`. */
 export const MAX_AHEAD_MS = 3_600_000
 
@@ -142,7 +151,7 @@ export interface PartitionOptions {
   readonly times: ChannelTimes
 }
 
-/** The watermark of a partition of an input topic: the highest plausible event time of its records. */
+/** The watermark of a partition of an input topic: the highest event time that its records have reached. */
 export class InputWatermark implements Watermark {
   time: number
   isIdle = false
@@ -167,9 +176,9 @@ export class InputWatermark implements Watermark {
     this.lagMs = this.backlogLagMs = isEmpty ? 0 : Math.max(0, this.idleAt - idleMs - this.time)
   }
 
-  record(eventTime: number, writtenAt: number, { now, realTime }: Clock): void {
+  record(eventTime: number, writtenAt: number, { now, realTime }: Clock, _partition?: number): void {
     if (!isPlausible(eventTime, realTime)) return
-    if (eventTime > this.time) this.time = eventTime
+    this.time = Math.max(this.time, reachedTime(eventTime, writtenAt, realTime))
     this.idleAt = now + this.idleMs
     this.lagMs = now - this.time
     // While reading the backlog at startup, measure the lag up to the record's write time rather than up to now.

@@ -6,6 +6,7 @@ import {
   InputWatermark,
   isPlausible,
   type PartitionOptions,
+  reachedTime,
   restoredTime,
 } from './event-time.ts'
 
@@ -53,7 +54,8 @@ export class MergedWatermark extends InputWatermark {
     // When producers resume after a pause, any partition may be the first to get its records.
     if (clock.now >= this.highest.idleAt) for (const other of this.partitions) other.idleAt = idleAt
     this.highest.record(eventTime, writtenAt, clock)
-    this.partitions[partition] = { time: Math.max(eventTime, this.partitions[partition]?.time ?? -Infinity), idleAt }
+    const reached = reachedTime(eventTime, writtenAt, clock.realTime)
+    this.partitions[partition] = { time: Math.max(reached, this.partitions[partition]?.time ?? -Infinity), idleAt }
   }
 
   override idleClock(clock: Clock): number {

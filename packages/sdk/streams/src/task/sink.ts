@@ -1,9 +1,9 @@
 import type { Format, FormatContext } from '@millrace/client'
 import type { Receive, SinkNode } from '../graph/node.ts'
 import { SmallJson } from '../json/small-json.ts'
-import { Row } from '../row.ts'
+import { Row, Tombstone } from '../row.ts'
 import { encodeAsRead } from './as-read.ts'
-import { ADDED_TERMS, OLD_VALUE, REMOVED_TERMS, withoutDescriptions } from './source.ts'
+import { ADDED_TERMS, OLD_VALUE, REMOVED_TERMS, TOMBSTONE, withoutDescriptions } from './source.ts'
 import type { PendingWork } from './step-context.ts'
 import type { OutputRecord } from './task-options.ts'
 import {
@@ -124,6 +124,8 @@ function encode({ topic, role, key, value, partitionOf, partitionKey }: SinkNode
   const old = role === 'repartition' ? row.old : null
   let headers = withoutDescriptions(row.headers, { key, value })
   if (old !== null) headers = [...headers, { key: OLD_VALUE, value: encodeField(old, value, { topic, part: 'value' }) }]
+  else if (row.value === null && role === 'repartition' && row instanceof Tombstone)
+    headers = [...headers, { key: TOMBSTONE, value: null }]
   return {
     topic,
     key: encodeField(row.key, key, { topic, part: 'key' }),

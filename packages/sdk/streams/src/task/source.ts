@@ -3,7 +3,7 @@ import { isEnvironmentError } from '../errors.ts'
 import type { SourceNode } from '../graph/node.ts'
 import type { SubTopology } from '../graph/topology.ts'
 import { SmallJson } from '../json/small-json.ts'
-import { isTime, Row } from '../row.ts'
+import { isTime, Row, Tombstone } from '../row.ts'
 import { isJson } from './as-read.ts'
 import { type Clock, InputWatermark, isPlausible, type Marker, readMarker, RepartitionWatermark } from './event-time.ts'
 import { isForeign, MergedWatermark, unreadPartition } from './merged-watermark.ts'
@@ -12,6 +12,9 @@ import { ownTime } from './topic-limits.ts'
 
 /** The header that carries the old value of a table change through a repartition topic. */
 export const OLD_VALUE = 'millrace-old'
+
+/** The header that tells a `Tombstone` in a repartition topic from a record whose value is null. */
+export const TOMBSTONE = 'millrace-tombstone'
 
 /**
  * The name prefixes of two headers of a table change. One carries what the new value adds to an aggregate, and the
@@ -105,7 +108,7 @@ export class Source {
     else if (typeof this.node.at === 'function')
       try {
         if (this.head?.record !== record) this.head = { record, row: readRow(this.node, record, now) }
-        time = this.head.row?.timestamp ?? -Infinity
+        time = record.value === null ? -Infinity : (this.head.row?.timestamp ?? -Infinity)
       } catch {
         // Ignore the error here, because `read` will report it.
         return -Infinity
@@ -129,15 +132,16 @@ export class Source {
       }
       const { from, time, isIdle } = marker
       watermark.marker(isPlausible(time ?? 0, clock.realTime) ? marker : { from, time: null, isIdle }, now)
-    } else if (watermark instanceof MergedWatermark && isForeign(record)) {
-      const time = node.at === 'arrival' ? now : this.eventTime(record, clock.realTime)
-      if (time > -Infinity && record.value !== null) watermark.record(time, record.timestamp, clock, record.partition)
     } else {
-      this.head = null
-      row = head?.record === record ? head.row : readRow(node, record, Math.max(now, watermark.time))
-      if (row !== null && watermark instanceof MergedWatermark)
-        watermark.record(row.timestamp, record.timestamp, clock, record.partition)
-      else if (row !== null) watermark.record(row.timestamp, record.timestamp, clock)
+      let time = -Infinity
+      if (isForeign(record)) time = node.at === 'arrival' ? now : this.eventTime(record, clock.realTime)
+      else {
+        this.head = null
+        row = head?.record === record ? head.row : readRow(node, record, Math.max(now, watermark.time))
+        time = row?.timestamp ?? time
+      }
+      const hasTime = time > -Infinity && (record.value !== null || (node.role !== 'stream' && row !== null))
+      if (hasTime) watermark.record(time, node.at === 'arrival' ? time : record.timestamp, clock, record.partition)
     }
     watermark.update(clock, this.partition)
     return row
@@ -198,9 +202,10 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
 }
 
 /** Decodes a record. Returns null for a tombstone that a stream skips. Throws what the formats throw. */
-export function readRow({ role, key, value, at }: SourceNode, record: ConsumedRecord, now: number): Row | null {
+export function readRow({ role, key, value, at, skipsTombstones }: SourceNode, record: ConsumedRecord, now: number): Row | null {
   const { topic, headers: all } = record
-  if (record.value === null && role === 'stream') return null
+  const isTombstone = record.value === null && role === 'stream'
+  if (isTombstone && (skipsTombstones === true || record.key === null)) return null
   const decoded = {
     key: record.key === null ? null : key.decode(record.key, { topic, part: 'key', headers: all }),
     value: record.value === null ? null : value.decode(record.value, { topic, part: 'value', headers: all }),
@@ -208,6 +213,7 @@ export function readRow({ role, key, value, at }: SourceNode, record: ConsumedRe
   const bytes = isJson(value) ? record.value : null
   if (role === 'repartition') return repartitionedRow({ key: decoded.key, value: decoded.value, bytes }, value, record)
   const headers = withoutDescriptions(all, { key, value })
+  if (isTombstone) return new Tombstone(decoded.key, { timestamp: record.timestamp, headers })
   const timestamp =
     at === 'timestamp' ? record.timestamp : at === 'arrival' ? now : toEventTime(at(decoded.value, headers))
   return new Row(decoded.key, decoded.value, { timestamp, headers, value: decoded.value, bytes })
@@ -228,6 +234,7 @@ function repartitionedRow(
   record: ConsumedRecord,
 ): Row {
   const { timestamp, headers } = ownTime(record)
+  if (value === null && headers.at(-1)?.key === TOMBSTONE) return new Tombstone(key, { timestamp, headers: headers.slice(0, -1) })
   const before = readOldValue(headers)
   if (before === null) return new Row(key, value, { timestamp, headers, value, bytes })
   const old = format.decode(before, { topic: record.topic, part: 'value' })

@@ -34,6 +34,8 @@ export interface StepContext {
   /** The function that emits a row to the steps downstream of an output. */
   output(name?: string): (row: Row) => void
   readonly emitEach: EmitEach
+  /** Counts a late record, and emits it to the output `late`. If nothing reads that, the host keeps the record. */
+  late(row: Row): void
   /** The function that passes a row to one later node of the task. */
   receiver(node: string): (row: Row, input: number) => void
   /**
@@ -150,17 +152,14 @@ export interface PendingWork {
   limit(isFull: () => boolean): void
 }
 
-/**
- * Whether a row lacks a key or a value, so that a keyed step must drop it. Such rows are counted, as in Kafka Streams.
- */
-export function isIncomplete({ key, value }: Row, context: StepContext): boolean {
-  if (key !== null && value !== null) return false
-  context.count(key === null ? 'withoutKey' : 'withoutValue')
-  return true
+/** Throws if a row has no key, for a step that needs one. */
+export function requireKey({ key }: Row): void {
+  if (key === null) throw new TypeError('the record has no key. Give it one with keyBy, or remove it with filter.')
 }
 
-/** Counts a late record and sends it to the `late` output, whether or not the application reads that output. */
-export function forwardLate(context: StepContext, late: (row: Row) => void, row: Row): void {
-  context.count('late')
-  late(row)
+/** Whether a row has no value, so that a keyed step has nothing to add. Throws if it has a value but no key. */
+export function isEmpty(row: Row, context: StepContext): boolean {
+  if (row.value === null) context.count('withoutValue')
+  else requireKey(row)
+  return row.value === null
 }

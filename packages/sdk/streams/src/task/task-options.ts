@@ -56,6 +56,8 @@ export interface TaskHost {
    * as the test driver does, the mistake fails the current record instead.
    */
   readonly warn?: (message: string) => void
+  /** Keeps a late record that no step reads. */
+  late?(error: StepError): void
   /**
    * Handles a record, window or timer that cannot be decoded, processed or encoded. Returning skips it, and throwing
    * stops the task.

@@ -1,6 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
 import type { Receive, SinkNode, StepNode } from '../graph/node.ts'
-import { changelogTopic } from '../graph/topology.ts'
+import { changelogTopic, dropsLate } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
 import { Changes } from './changes.ts'
 import { type Clock, finite, isPlausible, type Marker, resultTime, type StepWatermark } from './event-time.ts'
@@ -13,12 +13,12 @@ import { Pending } from './pending.ts'
 import { sinkOperator } from './sink.ts'
 import { firstRecord, joinedFirst, Source } from './source.ts'
 import type { PendingWork, StepContext } from './step-context.ts'
-import { StepErrors } from './step-error.ts'
+import { StepError, StepErrors } from './step-error.ts'
 import { StepTimers } from './step-timers.ts'
 import { type ReadCommitted, type Store, TaskStore } from './store.ts'
 import type { TaskHost, TaskOptions, TaskCommit } from './task-options.ts'
 import { NO_LIMITS, type TopicLimits } from './topic-limits.ts'
-import { forwarder, type Receivers, STEP_SUFFIX, stepWatermarks } from './wiring.ts'
+import { forwarder, type Receivers, STEP_SUFFIX, stepWatermarks, withTombstones } from './wiring.ts'
 
 /**
  * Runs one sub-topology for one partition. A task has no threads, promises or clocks of its own: `process` supplies
@@ -301,6 +301,9 @@ export class Task {
       : undefined
     const joined = new Set(options.subTopology.steps.flatMap(({ reads }) => (reads.includes(node.name) ? reads : [])))
     joined.delete(node.name)
+    const late = dropsLate(options.subTopology, node)
+      ? (row: Row): void => host.late?.(new StepError(node.name, { record: row, input: errors.input }, 'the record is late'))
+      : forwarder(options.subTopology, { node: node.name, output: 'late' }, receivers)
     const context: StepContext = {
       partition: options.partition,
       pending: this.pendingWork(node.name),
@@ -308,6 +311,10 @@ export class Task {
       store: <K, V>(name: string) => (this.stores.get(name) ?? host.global(name)) as Store<K, V>,
       hasStore: (name) => this.stores.has(name),
       receiver: (name) => receivers.get(name) as Receive,
+      late: (row) => {
+        context.count('late')
+        late(row)
+      },
       emitEach: this.fanOut.createEmitter(node),
       adopting: this.adopting,
       lookups: { hasFailed: false, needsHeaders: false },
@@ -339,7 +346,7 @@ export class Task {
     const timers: StepTimers = new StepTimers(node, { watermark, jobs, context, options })
     const receive = node.create(context)
     if (timers.isUsed) this.timers.unshift(timers)
-    return receive
+    return withTombstones(receive, node, { subTopology: options.subTopology, context })
   }
 
   private scan<K>(name: string, { host, pageSize = 256, sampleKeys }: TaskOptions): KeyScan<K> {

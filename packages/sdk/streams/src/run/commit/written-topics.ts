@@ -8,7 +8,7 @@ import {
   KafkaError,
   SendAllError,
 } from '@millrace/client'
-import { changelogTopic, type SubTopology } from '../../graph/topology.ts'
+import { changelogTopic, dropsLate, lateTopic, type SubTopology } from '../../graph/topology.ts'
 import { StepError } from '../../task/step-error.ts'
 import { UnstorableError } from '../../task/store.ts'
 import { batchBytes, NO_LIMITS, RefusedError, type TopicLimits } from '../../task/topic-limits.ts'
@@ -34,7 +34,8 @@ export function writtenBy(
 ): string[] {
   const deadLetters = deadLetterTopic === null ? [] : [deadLetterTopic]
   const changelogs = subTopology.stores.map((store) => changelogTopic(application, store))
-  return [...new Set([...subTopology.sinks.map(({ topic }) => topic), ...changelogs, ...deadLetters])]
+  const late = subTopology.steps.some((step) => dropsLate(subTopology, step)) ? [lateTopic(application)] : []
+  return [...new Set([...subTopology.sinks.map(({ topic }) => topic), ...changelogs, ...deadLetters, ...late])]
 }
 
 /**

@@ -1,6 +1,6 @@
 import { MillraceError, isRetriable } from '@millrace/base'
 import { type ConsumedRecord, isAccessError } from '@millrace/client'
-import type { SubTopology } from '../../graph/topology.ts'
+import { lateTopic, type SubTopology, type Topology } from '../../graph/topology.ts'
 import type { StepError } from '../../task/step-error.ts'
 import type { OutputRecord } from '../../task/task-options.ts'
 import { RefusedError } from '../../task/topic-limits.ts'
@@ -11,6 +11,7 @@ import type { World } from '../world.ts'
 
 export interface FailureDeps {
   readonly world: World
+  readonly topology: Pick<Topology, 'name'>
   readonly subTopology: SubTopology
   readonly settings: Pick<RunSettings, 'onError' | 'log'>
   readonly written: WrittenTopics
@@ -27,6 +28,7 @@ export class Failures {
    * after `flatMap`. It must get only one dead letter, or a redrive would process the record several times.
    */
   private readonly deadLettered = new WeakSet<ConsumedRecord>()
+  private readonly lateSteps = new Set<string>()
 
   constructor(deps: FailureDeps) {
     this.deps = deps
@@ -34,7 +36,7 @@ export class Failures {
 
   /** Applies `onError` to an error, and throws if the task has to stop. */
   handle(error: StepError): void {
-    const { settings, subTopology, written, send } = this.deps
+    const { settings, subTopology } = this.deps
     const { onError, log } = settings
     const { cause, step, input } = error
     // Bypass `onError` for errors that are not the record's fault: unreadable state, or a schema registry that is
@@ -47,15 +49,25 @@ export class Failures {
     log.warn({ error }, onError === 'skip' ? 'record skipped' : 'record sent to the dead letter topic')
     if (cause instanceof RefusedError) this.dependsOnLimits = true
     if (onError === 'skip' || (input !== null && this.deadLettered.has(input))) return
-    const { deadLetter: topic } = onError
-    const { record, isChanged } = deadLetter(error, {
-      topic,
-      limits: written.limits(topic),
-      now: this.deps.world.wallMs(),
-    })
+    this.write(onError.deadLetter, error)
+    if (input !== null) this.deadLettered.add(input)
+  }
+
+  /** Keeps a late record, in the form of a dead letter. */
+  keepLate(error: StepError): void {
+    const topic = lateTopic(this.deps.topology.name)
+    // One warning for each step is enough, because the metrics count the records.
+    if (!this.lateSteps.has(error.step))
+      this.deps.settings.log.warn({ step: error.step }, `late records are written to ${topic}: raise the option late`)
+    this.lateSteps.add(error.step)
+    this.write(topic, error)
+  }
+
+  private write(topic: string, error: StepError): void {
+    const { world, written, send } = this.deps
+    const { record, isChanged } = deadLetter(error, { topic, limits: written.limits(topic), now: world.wallMs() })
     if (isChanged) this.dependsOnLimits = true
     send({ ...record, topic })
-    if (input !== null) this.deadLettered.add(input)
   }
 
   /**

@@ -472,6 +472,7 @@ export class TaskLoop implements Disposable {
       isTurnOver: () => !this.turn.step(),
       holdsTimers: () => this.isSettling || this.task.pending.isFull,
       warn: (message) => this.deps.settings.log.warn({ task: this.task.id }, message),
+      late: (error) => this.failures.keepLate(error),
       failed: (error) => {
         this.failures.handle(error)
         this.counts.failedRecords++
