@@ -8,6 +8,9 @@ import type { DeadLetter, DeadLetterFailure } from './types.ts'
 /** The header that counts how many times a record was sent back. */
 export const SENT_BACK = 'millrace-sent-back'
 
+/** The header in which a streams application names the step at which a record continues when it is sent back. */
+export const REDELIVERY = 'millrace-redelivery'
+
 /** The headers that describe one failure, keyed by name without the writer's prefix. */
 type Fields = ReadonlyMap<string, Uint8Array | null>
 
@@ -120,7 +123,8 @@ export function parseDeadLetter(record: ConsumedRecord): DeadLetter {
   const { failure, headers } = unwrapRetry({ ...record, headers: own }, { ...UNKNOWN, ...writer?.failure(fields) })
   const key = hasSubstituteKey(record, failure) ? null : record.key
   const isBare = failure.writer === 'share-group' ? key === null && value === null : fields.has('missing')
-  const state = !failure.origin || isInternal(failure.origin) ? 'no-origin' : isBare ? 'no-payload' : 'waiting'
+  const hasWayBack = headers.some((header) => header.key === REDELIVERY) || !failure.origin?.endsWith('-repartition')
+  const state = !failure.origin || isInternal(failure.origin) || !hasWayBack ? 'no-origin' : isBare ? 'no-payload' : 'waiting'
   const facts = { cause: computeCauseId(failure), state, timesSentBack: timesSentBack(headers) } as const
   return { topic, partition, offset, timestamp, key, value, headers, ...failure, ...facts }
 }

@@ -26,8 +26,9 @@ export type Payload = Pick<ConsumedRecord, 'key' | 'value' | 'headers'>
 
 /**
  * Matches the internal topics of brokers, the schema registry and streams, which only their owners can safely write.
+ * A repartition topic takes the dead letters that name their step.
  */
-const INTERNAL = /^__|^_schemas$|-changelog$|-repartition$/
+const INTERNAL = /^__|^_schemas$|-changelog$/
 
 export function isInternal(topic: string): boolean {
   return INTERNAL.test(topic) || progressSource(topic) !== null
@@ -44,7 +45,7 @@ export async function describeOrigin(
   if (name === source)
     throw refusal('it is the dead letter topic', 'Specify the topic from which the records were read.')
   if (isInternal(name))
-    throw refusal('it is an internal topic', 'Write the records to the input topic of the application instead.')
+    throw refusal('it is an internal topic', 'Only the program that owns it can write its records.')
   const { client, options } = call
   const topic = await ignoreErrors(
     [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { tailStart } from '../admin/tail.ts'
 import type { TopicMetadata } from '../cluster/metadata-cache.ts'
 import type { ConsumedRecord } from '../records/record.ts'
-import { parseDeadLetter } from './headers.ts'
+import { parseDeadLetter, REDELIVERY } from './headers.ts'
 import type { SentOffsets } from './sent-offsets.ts'
 import { type Call, type Range, committedRanges, scan } from './topic-scan.ts'
 import type { DeadLetter, DeadLetterFilter, DeadLetterOptions, DeadLetterPosition, SendBackOptions } from './types.ts'
@@ -159,7 +159,9 @@ class Duplicates {
     if ((writer !== 'stream' && writer !== 'consumer') || originOffset === null) return { partition, offset }
     // A group's dead letter has the time of the failure, and the record's timestamp in a header.
     const written = headers.find(({ key }) => key === '__connect.errors.timestamp')?.value
-    const version = writer === 'stream' ? letter.timestamp : [letter.failedIn, ...(written ?? [])]
+    // A stream has a dead letter for each step at which the record continues.
+    const step = headers.find(({ key }) => key === REDELIVERY)?.value
+    const version = writer === 'stream' ? [letter.timestamp, step && Buffer.from(step).toString()] : [letter.failedIn, ...(written ?? [])]
     const window = getOrInsert(this.windows, partition, () => new Map<string, DeadLetterPosition>())
     const identity = recordIdentity(letter, version)
     const first = getOrInsert(window, identity, () => ({ partition, offset }))
