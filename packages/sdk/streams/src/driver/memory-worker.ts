@@ -145,6 +145,7 @@ export class MemoryWorker {
       cacheBytes,
       freezes: true,
       checksState: true,
+      trustsTimestamps: true,
       writers: writerTasks(topology, subTopology, () => partitions),
       times,
     })

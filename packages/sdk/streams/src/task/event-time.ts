@@ -28,15 +28,6 @@ export function isPlausible(time: number, realTime: number): boolean {
   return time <= realTime + DAY_MS
 }
 
-/**
- * Returns the event time that a record shows its input to have reached. No event happens after its record was written,
- * or in the future, so one producer with a fast clock cannot make the records of the others late.
- */
-export function reachedTime(eventTime: number, writtenAt: number, realTime: number): number {
-  // A record without a timestamp has -1.
-  return Math.min(eventTime, writtenAt < 0 ? Infinity : writtenAt, realTime)
-}
-
 /** The default of `message.timestamp.after.max.ms`. */
 export const MAX_AHEAD_MS = 3_600_000
 
@@ -149,6 +140,8 @@ export interface PartitionOptions {
   readonly now: number
   /** The watermarks stored with the last commit, as returned by `snapshot`. */
   readonly times: ChannelTimes
+  /** Whether a timestamp can move the watermark beyond the clock, because a test lets time pass by timestamps. */
+  readonly trustsTimestamps?: boolean | undefined
 }
 
 /** The watermark of a partition of an input topic: the highest event time that its records have reached. */
@@ -166,8 +159,10 @@ export class InputWatermark implements Watermark {
   private lagMs: number
   /** The lag from before the task started, or null once the startup backlog has been read. */
   private backlogLagMs: number | null
+  private readonly trustsTimestamps: boolean
 
-  constructor({ idleMs, now, times }: PartitionOptions) {
+  constructor({ idleMs, now, times, trustsTimestamps = false }: PartitionOptions) {
+    this.trustsTimestamps = trustsTimestamps
     const [time, idleFrom] = times[''] ?? []
     this.idleMs = idleMs
     this.time = restoredTime(time, now)
@@ -178,7 +173,7 @@ export class InputWatermark implements Watermark {
 
   record(eventTime: number, writtenAt: number, { now, realTime }: Clock, _partition?: number): void {
     if (!isPlausible(eventTime, realTime)) return
-    this.time = Math.max(this.time, reachedTime(eventTime, writtenAt, realTime))
+    this.time = Math.max(this.time, this.reachedBy(eventTime, writtenAt, realTime))
     this.idleAt = now + this.idleMs
     this.lagMs = now - this.time
     // While reading the backlog at startup, measure the lag up to the record's write time rather than up to now.
@@ -186,6 +181,15 @@ export class InputWatermark implements Watermark {
     // applies only if the lag is under a day.
     if (this.backlogLagMs !== null && this.lagMs < DAY_MS)
       this.lagMs = Math.min(this.lagMs, Math.max(this.backlogLagMs, writtenAt - this.time))
+  }
+
+  /**
+   * Returns the event time that a record shows its input to have reached. No event happens after its record was written,
+   * or in the future, so one producer with a fast clock cannot make the records of the others late.
+   */
+  protected reachedBy(eventTime: number, writtenAt: number, realTime: number): number {
+    // A record without a timestamp has -1.
+    return Math.min(eventTime, writtenAt < 0 ? Infinity : writtenAt, this.trustsTimestamps ? Infinity : realTime)
   }
 
   idleClock({ now, realTime }: Clock): number {

@@ -6,7 +6,6 @@ import {
   InputWatermark,
   isPlausible,
   type PartitionOptions,
-  reachedTime,
   restoredTime,
 } from './event-time.ts'
 
@@ -54,7 +53,7 @@ export class MergedWatermark extends InputWatermark {
     // When producers resume after a pause, any partition may be the first to get its records.
     if (clock.now >= this.highest.idleAt) for (const other of this.partitions) other.idleAt = idleAt
     this.highest.record(eventTime, writtenAt, clock)
-    const reached = reachedTime(eventTime, writtenAt, clock.realTime)
+    const reached = this.reachedBy(eventTime, writtenAt, clock.realTime)
     this.partitions[partition] = { time: Math.max(reached, this.partitions[partition]?.time ?? -Infinity), idleAt }
   }
 

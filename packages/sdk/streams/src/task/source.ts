@@ -54,12 +54,13 @@ export class Source {
   /** Caches the record that `eventTime` decoded, until `read` consumes it. */
   private head: { readonly record: ConsumedRecord; readonly row: Row | null } | null = null
 
-  constructor(node: SourceNode, { subTopology, now, idleMs, commitMs = 0, times, writers, merged }: TaskOptions) {
+  constructor(node: SourceNode, task: TaskOptions) {
+    const { subTopology, now, idleMs, commitMs = 0, times, writers, merged, trustsTimestamps } = task
     // Make the idle timeout cover two commit intervals. A record reaches a repartition topic's readers only when it is
     // committed. With a shorter timeout, the input could be declared idle, and windows closed, while a record is still
     // waiting for that commit.
     const timeoutMs = node.at === 'arrival' ? ARRIVAL_IDLE_MS + 2 * commitMs : Math.max(idleMs, 2 * commitMs)
-    const options = { now, idleMs: timeoutMs, times: times?.[node.name] ?? {} }
+    const options = { now, idleMs: timeoutMs, times: times?.[node.name] ?? {}, trustsTimestamps }
     const value = SmallJson.for(node.value, { keepsTypes: node.role === 'repartition' })
     this.node = { ...node, key: SmallJson.for(node.key, { keepsTypes: false }), value }
     this.keepMs = node.role === 'repartition' ? -Infinity : maxRetention(node, subTopology)

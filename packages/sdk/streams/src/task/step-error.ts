@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import type { ConsumedRecord } from '@millrace/client'
 import type { Receive } from '../graph/node.ts'
-import type { StreamRecord } from '../row.ts'
+import type { Row, StreamRecord } from '../row.ts'
 
 /** A record could not be decoded, processed or encoded. `cause` is the error of the user function or of the format. */
 export class StepError extends Error {
@@ -16,10 +16,12 @@ export class StepError extends Error {
   readonly record: StreamRecord | null
   /** The input record that led to the error, or null if a timer did. */
   readonly input: ConsumedRecord | null
+  /** The index of the input on which the step has received `record`, if that call failed. @internal */
+  readonly side: number | undefined
 
   constructor(
     step: string,
-    { record, input }: { record: StreamRecord | null; input: ConsumedRecord | null },
+    { record, input, side }: { record: StreamRecord | null; input: ConsumedRecord | null; side?: number | undefined },
     cause: unknown,
   ) {
     const location = input === null ? '' : `, topic ${input.topic} partition ${input.partition} offset ${input.offset}`
@@ -27,6 +29,7 @@ export class StepError extends Error {
     this.step = step
     this.record = record
     this.input = input
+    this.side = side
   }
 }
 
@@ -51,10 +54,10 @@ export class StepErrors {
   }
 
   /** Reports an error to the host. Returns normally if the row is skipped, and throws if the task must stop. */
-  fail(step: string, record: StreamRecord | null, error: unknown): void {
+  fail(step: string, record: StreamRecord | null, error: unknown, side?: number): void {
     if (this.stop === null)
       try {
-        return this.decide(new StepError(step, { record, input: this.input }, error))
+        return this.decide(new StepError(step, { record, input: this.input, side }, error))
       } catch (thrown) {
         this.stop = { error: thrown }
       }
@@ -70,8 +73,17 @@ export class StepErrors {
       try {
         receive(row, input)
       } catch (error) {
-        this.fail(step, row, error)
+        this.fail(step, row, error, input)
       }
+    }
+  }
+
+  /** Like `guard`, for a row that a step has kept or made itself. */
+  attempt(step: string, row: Row, receive: (row: Row) => void): void {
+    try {
+      receive(row)
+    } catch (error) {
+      this.fail(step, row, error)
     }
   }
 

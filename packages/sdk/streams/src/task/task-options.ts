@@ -93,6 +93,8 @@ export interface TaskOptions {
    * it. Without this option, `set` is faster, but such a value makes the whole `commit` throw.
    */
   readonly checksState?: boolean
+  /** See `PartitionOptions.trustsTimestamps`. */
+  readonly trustsTimestamps?: boolean
   /** For each repartition topic that the sub-topology reads: the ids of the tasks that write to it. */
   readonly writers: Readonly<Record<string, readonly string[]>>
   /** The partition count of each input topic of which the task reads all partitions. */

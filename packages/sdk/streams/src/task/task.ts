@@ -10,6 +10,7 @@ import { KeyScan } from './key-scan.ts'
 import { keyText, withSortedFields } from './keys.ts'
 import { isForeign } from './merged-watermark.ts'
 import { Pending } from './pending.ts'
+import { Redeliveries } from './redeliveries.ts'
 import { sinkOperator } from './sink.ts'
 import { firstRecord, joinedFirst, Source } from './source.ts'
 import type { PendingWork, StepContext } from './step-context.ts'
@@ -55,6 +56,7 @@ export class Task {
    */
   private readonly markers = new Map<string, string>()
   private readonly changes: Changes
+  private readonly redeliveries: Redeliveries
   /** The function that expires overdue values, for each table with a TTL. */
   private readonly expirers = new Map<string, StepContext['expireJoined']>()
   private readonly equalKey: StepContext['equalKey']
@@ -110,6 +112,8 @@ export class Task {
     this.forwarders = new Map(
       this.sources.map((source) => [source, forwarder(subTopology, { node: source.node.name }, receivers)]),
     )
+    const { errors, forwarders, stores } = this
+    this.redeliveries = new Redeliveries(options, { errors, forwarders, receivers, stores })
   }
 
   /** Picks the record to process next. `heads` holds the next record of each topic that has one. */
@@ -135,8 +139,9 @@ export class Task {
     errors.beginCall()
     errors.input = record
     try {
+      const isRedelivered = record.headers.length > 0 && this.redeliveries.receive(record)
       for (const source of this.sources)
-        if (source.node.topic === record.topic && this.read(source, record)) hasMoved = true
+        if (!isRedelivered && source.node.topic === record.topic && this.read(source, record)) hasMoved = true
     } finally {
       errors.input = null
     }
@@ -332,7 +337,7 @@ export class Task {
       wallClock: () => this.wallClock,
       gracePeriods: gracePeriods ?? [node.lateMs ?? 0],
       input: () => errors.input,
-      resume: (row, input, receive) => errors.within(input, () => errors.guard(node.name, receive)(row, 0)),
+      resume: (row, input, receive) => errors.within(input, () => errors.attempt(node.name, row, receive)),
       changes: this.changes,
       expireJoined: (key, time) => joined.forEach((table) => this.expirers.get(table)?.(key, time)),
       onJoinedChange: (expire) =>

@@ -259,8 +259,8 @@ export const LAWS: Readonly<Record<string, Law>> = {
       ])()
       .to('seen')
     const input = drawInput(program)
-    const run = await new Run(program, { strictGuards: true }).finish(input)
-    const cached = await new Run(program, { ...CACHED, strictGuards: true }).finish(input)
+    const run = await new Run(program).finish(input)
+    const cached = await new Run(program, CACHED).finish(input)
     const seen = (of: Run): string[] => of.read('seen').map((result) => result.text)
     yield* differences('odd', seen(cached), seen(run))
     // JSON does not preserve the field `raw` either.

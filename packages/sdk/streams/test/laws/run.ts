@@ -55,7 +55,7 @@ export class Run {
   readonly batches = new Set<ArrayBufferLike>()
   private readonly restarts: boolean
 
-  constructor({ app }: Program, { partitions = 1, cacheBytes = 0, restarts = false, strictGuards = false } = {}) {
+  constructor({ app }: Program, { partitions = 1, cacheBytes = 0, restarts = false } = {}) {
     const topology = withSortedKeys(app.topology())
     const failed = (error: StepError): void => void this.errors.push(error)
     this.worker = new MemoryWorker({
@@ -65,7 +65,6 @@ export class Run {
       failed,
       now: START,
       idleMs: app.idleMs,
-      strictGuards,
     })
     this.restarts = restarts
   }

@@ -22,7 +22,7 @@ it('an input behind an open transaction stays unread after the others have stopp
   const deps = {
     world: PROCESS,
     client,
-    settings: { clock: null },
+    settings: { clock: null, log: LOG },
     idleMs: 100,
     watch: { outage: { isRecent: false } },
   }

@@ -14,6 +14,10 @@ export interface DeadLetterTopic {
   readonly topic: string
   readonly limits: TopicLimits
   readonly now: number
+  /** The headers with which the record can be sent back, or null if it cannot be. Default: its own. */
+  readonly sentBackWith?: readonly RecordHeader[] | null | undefined
+  /** Where to send back the result of a window or timer, which has no input record. */
+  readonly origin?: { readonly topic: string; readonly partition: number } | undefined
 }
 
 /**
@@ -29,13 +33,15 @@ const MESSAGE_LENGTHS = [2000, 200, 0]
  */
 export function deadLetter(
   error: StepError,
-  { topic, limits, now }: DeadLetterTopic,
+  { topic, limits, now, sentBackWith, origin }: DeadLetterTopic,
 ): { readonly record: RecordContent; readonly isChanged: boolean } {
   const { step, message, input } = error
-  const { key, value, headers, timestamp: time } = input ?? buildContent(error, now)
+  const { key, value, headers: own, timestamp: time } = input ?? buildContent(error, now)
+  const headers = sentBackWith ?? own
+  const refusal = sentBackWith === null && input !== null ? { missing: 'the way back, because the record has had some of its effects' } : {}
   const hasTime = timeRefusal(limits, time, now) === null
   const timestamp = hasTime ? toTimestamp(time) : now
-  const position = input === null ? {} : { topic: input.topic, partition: input.partition, offset: input.offset }
+  const position = input === null ? { ...origin } : { topic: input.topic, partition: input.partition, offset: input.offset }
   const details = (text: string): RecordHeader[] =>
     buildHeaders({ step, error: text, ...position, ...(hasTime ? {} : { timestamp: time }) })
   // A compacted topic rejects records without a key. Build a fallback key from the record's topic, partition and
@@ -43,14 +49,14 @@ export function deadLetter(
   const ownKey = limits.isCompacted
     ? Buffer.from(Object.values(input === null ? [step, time] : position).join('-'))
     : null
-  const whole = { key: key ?? ownKey, value, timestamp, headers: [...headers, ...details(message)] }
+  const whole = { key: key ?? ownKey, value, timestamp, headers: [...headers, ...details(message), ...buildHeaders(refusal)] }
   const problem = rejectionReason(limits, whole, now)
   if (problem === null) return { record: whole, isChanged: !hasTime || whole.key !== key }
   const missing = buildHeaders({ missing: `the record ${problem}` })
   const record = [
     ...MESSAGE_LENGTHS.slice(0, -1).map((maxLength) => ({
       ...whole,
-      headers: [...headers, ...details(message.slice(0, maxLength))],
+      headers: [...headers, ...details(message.slice(0, maxLength)), ...buildHeaders(refusal)],
     })),
     ...MESSAGE_LENGTHS.map((maxLength) => ({
       key: ownKey,

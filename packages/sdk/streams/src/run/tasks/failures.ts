@@ -1,22 +1,27 @@
-import { MillraceError, isRetriable } from '@millrace/base'
+import { getOrInsert, MillraceError, isRetriable } from '@millrace/base'
 import { type ConsumedRecord, isAccessError } from '@millrace/client'
 import { lateTopic, type SubTopology, type Topology } from '../../graph/topology.ts'
+import { orNothing } from '../../steps/tables.ts'
+import { planRedelivery, redeliveryHeader, withoutRedelivery } from '../../task/redelivery-plan.ts'
 import type { StepError } from '../../task/step-error.ts'
 import type { OutputRecord } from '../../task/task-options.ts'
 import { RefusedError } from '../../task/topic-limits.ts'
-import { deadLetter } from './dead-letter.ts'
+import { deadLetter, type DeadLetterTopic } from './dead-letter.ts'
 import type { RunSettings } from '../options.ts'
 import type { WrittenTopics } from '../commit/written-topics.ts'
 import type { World } from '../world.ts'
 
 export interface FailureDeps {
   readonly world: World
-  readonly topology: Pick<Topology, 'name'>
+  readonly topology: Topology
+  readonly partition: number
   readonly subTopology: SubTopology
   readonly settings: Pick<RunSettings, 'onError' | 'log'>
   readonly written: WrittenTopics
   readonly send: (record: OutputRecord) => void
 }
+
+type WayBack = Pick<DeadLetterTopic, 'sentBackWith' | 'origin'>
 
 /** Applies `onError` to the errors of records, windows and timers. */
 export class Failures {
@@ -24,10 +29,10 @@ export class Failures {
   /** Whether a record was dropped or changed since the last commit because of the limits of a topic. */
   private dependsOnLimits = false
   /**
-   * The input records for which a dead letter has been written. One input record can fail several times, for example
-   * after `flatMap`. It must get only one dead letter, or a redrive would process the record several times.
+   * For each input record, how often it has failed, and whether it has a dead letter that is sent back as it is. It must
+   * get only one of these, or a redrive would process the record several times.
    */
-  private readonly deadLettered = new WeakSet<ConsumedRecord>()
+  private readonly failed = new WeakMap<ConsumedRecord, { count: number; isWhole: boolean }>()
   private readonly lateSteps = new Set<string>()
 
   constructor(deps: FailureDeps) {
@@ -48,9 +53,25 @@ export class Failures {
     if (onError === 'fail') throw error
     log.warn({ error }, onError === 'skip' ? 'record skipped' : 'record sent to the dead letter topic')
     if (cause instanceof RefusedError) this.dependsOnLimits = true
-    if (onError === 'skip' || (input !== null && this.deadLettered.has(input))) return
-    this.write(onError.deadLetter, error)
-    if (input !== null) this.deadLettered.add(input)
+    if (onError === 'skip') return
+    const failed = input === null ? { count: 0, isWhole: false } : getOrInsert(this.failed, input, () => ({ count: 0, isWhole: false }))
+    const plan = planRedelivery(this.deps.topology, subTopology, error)
+    if (failed.isWhole && plan === 'as it is') return
+    failed.isWhole ||= plan === 'as it is'
+    this.write(onError.deadLetter, error, this.describeWayBack(error, plan === null || plan === 'as it is' ? plan : { ...plan, failure: ++failed.count }))
+  }
+
+  private describeWayBack({ step, input }: StepError, plan: ReturnType<typeof planRedelivery>): WayBack {
+    const { subTopology, partition } = this.deps
+    const own = withoutRedelivery(input?.headers ?? [])
+    // A record that was sent back, and has not reached its step, still has the same way to go.
+    const isUndelivered = own.length < (input?.headers.length ?? 0) && subTopology.sources.some(({ name }) => name === step)
+    if (isUndelivered) return {}
+    if (plan === 'as it is') return { sentBackWith: own }
+    const header = plan && orNothing(() => redeliveryHeader(plan)).value
+    const internal = subTopology.sources.find(({ role }) => role === 'repartition')
+    if (header === null || (input === null && internal === undefined)) return { sentBackWith: null }
+    return { sentBackWith: [...own, header], origin: internal && { topic: internal.topic, partition } }
   }
 
   /** Keeps a late record, in the form of a dead letter. */
@@ -60,12 +81,13 @@ export class Failures {
     if (!this.lateSteps.has(error.step))
       this.deps.settings.log.warn({ step: error.step }, `late records are written to ${topic}: raise the option late`)
     this.lateSteps.add(error.step)
-    this.write(topic, error)
+    // It would only be late again, after the earlier steps had counted it twice.
+    this.write(topic, error, { sentBackWith: null })
   }
 
-  private write(topic: string, error: StepError): void {
+  private write(topic: string, error: StepError, wayBack: WayBack): void {
     const { world, written, send } = this.deps
-    const { record, isChanged } = deadLetter(error, { topic, limits: written.limits(topic), now: world.wallMs() })
+    const { record, isChanged } = deadLetter(error, { topic, limits: written.limits(topic), now: world.wallMs(), ...wayBack })
     if (isChanged) this.dependsOnLimits = true
     send({ ...record, topic })
   }

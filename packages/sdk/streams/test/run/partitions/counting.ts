@@ -1,8 +1,7 @@
 import { json, text } from '@millrace/client'
-import { type App, collect, streams, type Worker } from '@millrace/streams'
+import { type App, collect, type Partitioner, streams, type Worker } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
-import type { Partitioner } from '../../../src/graph/placement.ts'
-import { hashOf } from '../../../src/run/partitions/key-encoder.ts'
+import { partitionBy } from '../../../src/run/partitions/key-encoder.ts'
 import { LOG } from '../application.ts'
 import { startWorker, stateFolder } from '../workers.ts'
 
@@ -33,7 +32,7 @@ export function placed(
   count: number,
   { partitioner = 'murmur2', ...others }: { readonly partitioner?: Partitioner; readonly timestamp?: number } = {},
 ): { key: string; value: string | null; partition: number }[] {
-  return KEYS.map((key) => ({ key, value, partition: hashOf(partitioner, Buffer.from(key)) % count, ...others }))
+  return KEYS.map((key) => ({ key, value, partition: partitionBy(partitioner, Buffer.from(key), count), ...others }))
 }
 
 /** Returns the last result of each key. */

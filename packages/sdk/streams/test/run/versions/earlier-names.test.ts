@@ -22,7 +22,6 @@ it('workers exchange their state directory under the name that all releases read
     directory: tmpdir(),
     standbys: 0,
     rollout,
-    unplaced: () => [],
     stateful: () => [],
     copies: () => ({}),
   })

@@ -1,0 +1,116 @@
+// A dead letter that is sent back must reach the step that failed, and no step that has already handled it. Unless the
+// record has had no other effect, its dead letter therefore names that step in a header, with the row that it received.
+import type { ConsumedRecord, RecordHeader } from '@millrace/client'
+import { REDELIVERY } from '@millrace/client/internal'
+import type { Input, Node, SourceNode } from '../graph/node.ts'
+import { inputsOf, type SubTopology, type Topology } from '../graph/topology.ts'
+import { decodeTyped, encodeTyped } from '../json/typed-json.ts'
+import { Row, type StreamRecord } from '../row.ts'
+import type { StepError } from './step-error.ts'
+
+/** Where a record continues when it is sent back. */
+export interface Redelivery extends Pick<StreamRecord, 'timestamp'> {
+  readonly application: string
+  /** See `addressOf`. If it is a source, that decodes the record again. */
+  readonly node: string
+  readonly input?: number
+  readonly row?: Omit<StreamRecord, 'timestamp'>
+  /** The store of a table. The node gets the present value of the row's key, because an older one would undo it. */
+  readonly table?: string
+  /** Tells the failures of one record apart. */
+  readonly failure?: number
+}
+
+/** The step types that turn a record into at most one row, and keep nothing of it. */
+const ONE_TO_ONE: ReadonlySet<string> = new Set([
+  'map',
+  'filter',
+  'peek',
+  'branch',
+  'keyBy',
+  'merge',
+  'lookup',
+  'mapAsync',
+  'predict',
+])
+const TABLE_CHANGES: ReadonlySet<string> = new Set(['table', 'aggregate', 'join', 'groupBy', 'subscribe', 'answer', 'copy'])
+
+export function redeliveryHeader(redelivery: Redelivery): RecordHeader {
+  return { key: REDELIVERY, value: encodeTyped(redelivery) }
+}
+
+/** Returns what a record's header says to this application. Throws if the header is not valid. */
+export function readRedelivery({ headers }: ConsumedRecord, application: string): Redelivery | undefined {
+  const value = headers.findLast(({ key }) => key === REDELIVERY)?.value
+  const found = value ? (decodeTyped(value) as Redelivery) : undefined
+  return found?.application === application ? found : undefined
+}
+
+export function withoutRedelivery(headers: readonly RecordHeader[]): readonly RecordHeader[] {
+  return headers.filter(({ key }) => key !== REDELIVERY)
+}
+
+/**
+ * Identifies a node across versions. A stateless step has no name of its own, so it is known by the way from the
+ * nearest node that has one. A version that changes this way does not take another step for it.
+ */
+export function addressOf({ nodes }: Pick<SubTopology, 'nodes'>, node: Node): string {
+  const [from] = inputsOf(node)
+  if (from === undefined || !node.name.includes(' ')) return node.name
+  const label = (own: Node): string => (own.kind === 'step' ? own.type : `to ${own.topic}`)
+  const alike = nodes.filter((other) => label(other) === label(node) && isSame(from, inputsOf(other)[0]))
+  const before = addressOf({ nodes }, nodes.find(({ name }) => name === from.node) as Node)
+  return [before, from.output, `${label(node)} ${alike.indexOf(node) + 1}`].filter(Boolean).join(' > ')
+}
+
+/**
+ * Decides how a failed record can be sent back: as it is, with a `Redelivery`, or not at all, because it has had some of
+ * its effects in the step that failed.
+ */
+export function planRedelivery(topology: Topology, subTopology: SubTopology, error: StepError): Redelivery | 'as it is' | null {
+  const { record, input } = error
+  const named = (name: string | undefined): Node | undefined => topology.nodes.find((node) => node.name === name)
+  const sources = subTopology.sources.filter(({ topic }) => topic === input?.topic)
+  const node = subTopology.nodes.find(({ name }) => name === error.step)
+  const at = (target: Node) => ({ application: topology.name, node: addressOf(subTopology, target), timestamp: (record ?? input)?.timestamp ?? 0 })
+  // Writing a row of a table again has the effect of writing it once.
+  const otherwise = sources.length > 0 && sources.every(({ role }) => role === 'table') ? 'as it is' : null
+  if (node === undefined) return otherwise
+  if (node.kind === 'source' && isTableChange(topology, node)) return null
+  if (sources.length === 1 && isOnlyReader(subTopology, node, sources[0] as SourceNode)) return 'as it is'
+  if (node.kind === 'source') return at(node)
+  // A step with two inputs reports a failed pair after it has stored the record.
+  const side = error.side ?? (input !== null && (node.inputs.length === 1 || (node.kind === 'step' && node.type === 'asOf')) ? 0 : undefined)
+  if (side === undefined || !(record instanceof Row)) return otherwise
+  const { key, value, headers } = record
+  let [reader, index, from]: [Node, number, Node | undefined] = [node, side, named(node.inputs[side]?.node)]
+  if (from === undefined || !isTableChange(topology, from)) return { ...at(node), input: side, row: { key, value, headers } }
+  while (from?.kind === 'step' && (['map', 'filter'].includes(from.type) || (from.type === 'join' && !('by' in from.settings))))
+    [reader, index, from] = [from, 0, named(from.inputs[0]?.node)]
+  const store = from?.kind === 'step' ? from.stores.find(({ role }) => role === 'table') : undefined
+  if (store === undefined || (store.topic !== undefined && otherwise !== null)) return otherwise
+  return { ...at(reader), input: index, row: { key, value: null, headers }, table: store.name }
+}
+
+/** Whether the records of an input topic reach nothing but this node, and leave no trace on their way. */
+function isOnlyReader({ nodes }: Pick<SubTopology, 'nodes'>, node: Node, source: SourceNode): boolean {
+  if (node.kind === 'source') return node === source && source.role !== 'repartition'
+  return node.inputs.some((input) => {
+    const from = nodes.find(({ name }) => name === input.node) as Node
+    const isAlone = nodes.flatMap(inputsOf).filter((other) => isSame(input, other)).length === 1
+    return isAlone && (from.kind !== 'step' || ONE_TO_ONE.has(from.type)) && isOnlyReader({ nodes }, from, source)
+  })
+}
+
+/** Whether the rows of a node replace earlier ones. */
+function isTableChange(topology: Topology, node: Node): boolean {
+  const isAfterTable = (name: string | undefined): boolean =>
+    topology.nodes.some((other) => other.name === name && isTableChange(topology, other))
+  if (node.kind === 'source') return node.role === 'repartition' && isAfterTable(`write ${node.topic}`)
+  if (node.kind === 'sink' || ['map', 'filter'].includes(node.type)) return isAfterTable(node.inputs[0]?.node)
+  return TABLE_CHANGES.has(node.type) && node.lateMs === undefined
+}
+
+function isSame(a: Input, b: Input | undefined): boolean {
+  return a.node === b?.node && a.output === b.output
+}
