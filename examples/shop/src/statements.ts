@@ -11,7 +11,7 @@ app
   .aggregate('accounts', { deposits: count(), cents: sum((deposit) => deposit.cents) })
   .to('statements')
 
-const worker = await app.run({ client, stateDir: variable('STATE_DIRECTORY'), strictGuards: true })
+const worker = await app.run({ client, stateDir: variable('STATE_DIRECTORY') })
 process.once('SIGTERM', () => void worker.close())
 await worker.finished
 await client.close()

@@ -62,7 +62,7 @@ it.each(['tables', 'lookup'] as const)(
   async (kind) => {
     await using cluster = await startShop(1)
     await order(cluster, shop(RELEASE, kind), 1)
-    expect(await shop(PRESENT, kind).check({ ...cluster.connection, strictGuards: true })).toMatchObject({
+    expect(await shop(PRESENT, kind).check(cluster.connection)).toMatchObject({
       outcome: 'go-on',
     })
     await order(cluster, shop(PRESENT, kind), 2)
@@ -80,11 +80,10 @@ it('a join of tables that has missed rows is refused, and is complete under a ne
   await order(cluster, shop(PRESENT, 'tables', 'renamed'), 3)
 })
 
-it('a lookup that may have missed rows is reported, and finds all under a new name', async () => {
+it('a lookup that may have missed rows is refused, and finds all under a new name', async () => {
   await using cluster = await startShop(3)
   await order(cluster, shop(RELEASE, 'lookup'))
-  const { outcome, warnings } = await shop(PRESENT, 'lookup').check(cluster.connection)
-  expect([outcome, warnings?.[0]?.step]).toEqual(['go-on', 'named'])
-  await expect(run(cluster, shop(PRESENT, 'lookup'), { strictGuards: true })).rejects.toThrow('named may miss rows')
+  expect(await shop(PRESENT, 'lookup').check(cluster.connection)).toMatchObject({ refusals: [{ step: 'named' }] })
+  await expect(run(cluster, shop(PRESENT, 'lookup'))).rejects.toThrow('named may miss rows')
   await order(cluster, shop(PRESENT, 'lookup', 'renamed'), 1, { dropState: ['named-counts'] })
 })

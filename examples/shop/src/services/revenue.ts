@@ -62,7 +62,7 @@ byCustomer
   })
   .to('reminders')
 
-const worker = await app.run({ client, stateDir: variable('STATE_DIRECTORY'), strictGuards: true })
+const worker = await app.run({ client, stateDir: variable('STATE_DIRECTORY') })
 process.once('SIGTERM', () => void worker.close())
 await worker.finished
 await client.close()

@@ -34,7 +34,7 @@ if (process.argv[1] === import.meta.filename) {
   const payments = [0.5, 900].map((amount): Payment => ({ card: '4711', amount }))
   await client.producer({ value: json() }).sendAll(payments.map((value) => ({ topic: 'payments', value })))
 
-  await app.run({ bootstrap, stateDir: 'state', strictGuards: true })
+  await app.run({ bootstrap, stateDir: 'state' })
   const alerts = client.consumer({ assign: [{ topic: 'alerts' }], value: json() })
   for await (const { value } of alerts) console.log(JSON.stringify(value))
 }

@@ -26,7 +26,7 @@ if (process.argv[1] === import.meta.filename) {
   const orders = createdAt.map((time, at): Order => ({ userId: 'ada', total: 5 * at, createdAt: time }))
   await client.producer({ value: json() }).sendAll(orders.map((value) => ({ topic: 'orders', value })))
 
-  await app.run({ bootstrap, stateDir: 'state', strictGuards: true })
+  await app.run({ bootstrap, stateDir: 'state' })
   const results = client.consumer({ assign: [{ topic: 'revenue-per-hour' }], value: json() })
   for await (const { value } of results) console.log(JSON.stringify(value))
 }

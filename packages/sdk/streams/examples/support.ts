@@ -45,7 +45,7 @@ if (process.argv[1] === import.meta.filename) {
   const texts = ['I paid twice.', 'You sent my kettle two weeks ago. Where is it?', 'The lid came off after a day.']
   await client.producer({ value: json() }).sendAll(texts.map((text) => ({ topic: 'messages', value: { text } })))
 
-  await app.run({ bootstrap, stateDir: 'state', strictGuards: true })
+  await app.run({ bootstrap, stateDir: 'state' })
   const assigned = client.consumer({ assign: [{ topic: 'assigned-messages' }], value: json() })
   for await (const { value } of assigned) console.log(JSON.stringify(value))
 }

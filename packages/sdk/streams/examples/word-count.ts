@@ -18,7 +18,7 @@ if (process.argv[1] === import.meta.filename) {
   await client.admin.createTopic({ name: 'lines' }).catch(() => undefined)
   await client.producer().send({ topic: 'lines', value: 'To be, or not to be' })
 
-  await app.run({ bootstrap, stateDir: 'state', strictGuards: true })
+  await app.run({ bootstrap, stateDir: 'state' })
   const counts = client.consumer({ assign: [{ topic: 'word-counts' }], key: text, value: json<{ n: number }>() })
   for await (const { key, value } of counts) console.log(key, value?.n)
 }

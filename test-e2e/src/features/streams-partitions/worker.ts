@@ -23,4 +23,4 @@ events
   .aggregate('windows', { n: count() }, { emit: 'onChange' })
   .map(({ start, n }) => [start, n])
   .to('window-results')
-await app.run({ bootstrap: bootstrap.split(','), stateDir, strictGuards: true, sessionTimeout: '6s' })
+await app.run({ bootstrap: bootstrap.split(','), stateDir, sessionTimeout: '6s' })

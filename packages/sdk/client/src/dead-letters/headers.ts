@@ -124,7 +124,8 @@ export function parseDeadLetter(record: ConsumedRecord): DeadLetter {
   const key = hasSubstituteKey(record, failure) ? null : record.key
   const isBare = failure.writer === 'share-group' ? key === null && value === null : fields.has('missing')
   const hasWayBack = headers.some((header) => header.key === REDELIVERY) || !failure.origin?.endsWith('-repartition')
-  const state = !failure.origin || isInternal(failure.origin) || !hasWayBack ? 'no-origin' : isBare ? 'no-payload' : 'waiting'
+  const state =
+    !failure.origin || isInternal(failure.origin) || !hasWayBack ? 'no-origin' : isBare ? 'no-payload' : 'waiting'
   const facts = { cause: computeCauseId(failure), state, timesSentBack: timesSentBack(headers) } as const
   return { topic, partition, offset, timestamp, key, value, headers, ...failure, ...facts }
 }

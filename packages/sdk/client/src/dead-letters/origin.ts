@@ -44,8 +44,7 @@ export async function describeOrigin(
     new MillraceError('REQUEST_REFUSED', `Dead letters cannot be sent back to topic ${name}: ${why}.`, { fix })
   if (name === source)
     throw refusal('it is the dead letter topic', 'Specify the topic from which the records were read.')
-  if (isInternal(name))
-    throw refusal('it is an internal topic', 'Only the program that owns it can write its records.')
+  if (isInternal(name)) throw refusal('it is an internal topic', 'Only the program that owns it can write its records.')
   const { client, options } = call
   const topic = await ignoreErrors(
     [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],

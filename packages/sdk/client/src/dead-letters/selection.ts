@@ -161,7 +161,10 @@ class Duplicates {
     const written = headers.find(({ key }) => key === '__connect.errors.timestamp')?.value
     // A stream has a dead letter for each step at which the record continues.
     const step = headers.find(({ key }) => key === REDELIVERY)?.value
-    const version = writer === 'stream' ? [letter.timestamp, step && Buffer.from(step).toString()] : [letter.failedIn, ...(written ?? [])]
+    const version =
+      writer === 'stream'
+        ? [letter.timestamp, step && Buffer.from(step).toString()]
+        : [letter.failedIn, ...(written ?? [])]
     const window = getOrInsert(this.windows, partition, () => new Map<string, DeadLetterPosition>())
     const identity = recordIdentity(letter, version)
     const first = getOrInsert(window, identity, () => ({ partition, offset }))

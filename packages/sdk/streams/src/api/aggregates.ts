@@ -5,8 +5,8 @@ import { latin1 } from '../task/keys.ts'
 import { WriterSchemas } from '../task/writer-schemas.ts'
 
 /**
- * Combines many values into one result. `state` is stored, so it must be plain data, which includes `Date`, `Map`, `Set`, bigint and bytes. Each function returns
- * the next state and must not mutate the given one.
+ * Combines many values into one result. `state` is stored, so it must be plain data, which includes `Date`, `Map`,
+ * `Set`, bigint and bytes. Each function returns the next state and must not mutate the given one.
  */
 export interface Aggregate<V, R, S = unknown> {
   /**
@@ -95,12 +95,16 @@ export function avg<V>(of: (value: V) => number | null | undefined): Reversible<
 }
 
 /** The smallest number, or the first string in sort order. */
-export function min<V, T extends number | bigint | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null> {
+export function min<V, T extends number | bigint | string>(
+  of: (value: V) => T | null | undefined,
+): Aggregate<V, T, T | null> {
   return extreme('min', without(Infinity, of), (a, b) => a < b)
 }
 
 /** The largest number, or the last string in sort order. The result is null without values. */
-export function max<V, T extends number | bigint | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null> {
+export function max<V, T extends number | bigint | string>(
+  of: (value: V) => T | null | undefined,
+): Aggregate<V, T, T | null> {
   return extreme('max', without(-Infinity, of), (a, b) => a > b)
 }
 
@@ -137,7 +141,8 @@ function checkValue<T>(aggregate: string, value: T | null | undefined, other = '
   if (value === null || value === undefined) return null
   if (typeof value === 'number' ? Number.isFinite(value) : typeof value === other) return value
   if (typeof value === 'bigint' && other !== 'number') return value
-  if (typeof value === 'bigint') throw new TypeError(`${aggregate} would round ${value}. Convert it with Number() to accept that.`)
+  if (typeof value === 'bigint')
+    throw new TypeError(`${aggregate} would round ${value}. Convert it with Number() to accept that.`)
   const expected = other === 'number' ? 'a number' : `a number or a ${other}`
   throw new TypeError(`${aggregate} needs ${expected}, not ${typeof value === 'object' ? 'an object' : String(value)}`)
 }

@@ -73,8 +73,19 @@ export interface StreamOptions<K, V> extends InputOptions<K, V> {
 const AS_READ = { isRekeyed: false, hasKeyFormat: true }
 const APP = optionNames<AppOptions>({ idle: any })
 const TABLE = optionNames<TableOptions<unknown, unknown>>({ key: any, value: any })
-const NAMED_TABLE = optionNames<NamedTableOptions<unknown, unknown>>({ key: any, value: any, name: any, partitioner: any })
-const STREAM = optionNames<StreamOptions<unknown, unknown>>({ key: any, value: any, at: any, partitioner: any, tombstones: argument.optional(argument.oneOf('forward', 'skip')) })
+const NAMED_TABLE = optionNames<NamedTableOptions<unknown, unknown>>({
+  key: any,
+  value: any,
+  name: any,
+  partitioner: any,
+})
+const STREAM = optionNames<StreamOptions<unknown, unknown>>({
+  key: any,
+  value: any,
+  at: any,
+  partitioner: any,
+  tombstones: argument.optional(argument.oneOf('forward', 'skip')),
+})
 
 /**
  * Creates an application. Its name is the group ID of its workers and the prefix of its internal topics, so it must not
@@ -113,7 +124,9 @@ export class App {
     const { key, value } = resolveFormats(options)
     const [partitioner, skipsTombstones] = [options.partitioner, options.tombstones === 'skip']
     const at = (options.at ?? 'timestamp') as TimestampExtractor
-    const inputs = [topic].flat().map((name) => this.source(name, 'stream', { key, value, at, partitioner, skipsTombstones }))
+    const inputs = [topic]
+      .flat()
+      .map((name) => this.source(name, 'stream', { key, value, at, partitioner, skipsTombstones }))
     const [first] = inputs
     const [keyTopic] = [topic].flat()
     const input =
@@ -175,7 +188,11 @@ export class App {
     return as === 'json' ? description : as === 'svg' ? diagram(description) : describeAsText(description)
   }
 
-  private source(topic: string, role: SourceNode['role'], decoding: Pick<SourceNode, 'key' | 'value' | 'at' | 'partitioner' | 'skipsTombstones'>): Input {
+  private source(
+    topic: string,
+    role: SourceNode['role'],
+    decoding: Pick<SourceNode, 'key' | 'value' | 'at' | 'partitioner' | 'skipsTombstones'>,
+  ): Input {
     checkPartitioner(topic, decoding)
     return this.builder.add({
       kind: 'source',

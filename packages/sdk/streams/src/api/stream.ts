@@ -305,7 +305,9 @@ export class Windowed<K, V, W extends WindowOptions = WindowOptions> {
   }
 }
 
-/** Exposes a step's late records. Unless the `late` stream is used, they go to the topic `APPLICATION-topology-late`. */
+/**
+ * Exposes a step's late records. Unless the `late` stream is used, they go to the topic `APPLICATION-topology-late`.
+ */
 export interface WithLate<K, V> {
   readonly late: Stream<K, V>
 }

@@ -158,5 +158,14 @@ export function writeTo<K, V>(builder: Builder, origin: Origin<K, V> | TableOrig
         fix: 'Write to(topic, valueFormat, { key: keyFormat }), with formats such as json().',
       })
   const name = builder.uniqueName(`write ${topic}`)
-  builder.add({ kind: 'sink', name, topic, role: 'topic', isTable: 'read' in origin, inputs: [input], key, value: forOutput(value) })
+  builder.add({
+    kind: 'sink',
+    name,
+    topic,
+    role: 'topic',
+    isTable: 'read' in origin,
+    inputs: [input],
+    key,
+    value: forOutput(value),
+  })
 }

@@ -62,8 +62,13 @@ function inOrder(nodes: readonly Node[]): Node[] {
   return [...sorted]
 }
 
-/** Refuses the steps that run on several partitions without their detours, unless the user vouches for the producers. */
-export function findMisaligned({ parts, bypassed = [] }: Topology, counts: ReadonlyMap<string, number>): Incompatibility[] {
+/**
+ * Refuses the steps that run on several partitions without their detours, unless the user vouches for the producers.
+ */
+export function findMisaligned(
+  { parts, bypassed = [] }: Topology,
+  counts: ReadonlyMap<string, number>,
+): Incompatibility[] {
   const refusals: Incompatibility[] = []
   for (const [step, detours] of Map.groupBy(bypassed, (detour) => detour.step)) {
     const { sources = [] } = keyGroups(parts).find(({ steps }) => steps.some(({ name }) => name === step)) ?? {}

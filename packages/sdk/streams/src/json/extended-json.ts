@@ -54,7 +54,8 @@ function toJson(value: unknown, isKey: boolean): unknown {
   if (value instanceof Uint8Array)
     return { [BYTES]: (isKey || Buffer.isBuffer(value) ? '' : NO_BUFFER) + Buffer.from(value).toString('base64') }
   if (value instanceof Date) return { [DATE]: value.getTime() }
-  if (value instanceof Map || value instanceof Set) return { [value instanceof Map ? MAP : SET]: toJson([...value], isKey) }
+  if (value instanceof Map || value instanceof Set)
+    return { [value instanceof Map ? MAP : SET]: toJson([...value], isKey) }
   if (Array.isArray(value)) return value.map((item) => toJson(item, isKey))
   const object = eachValue(value, (field) => toJson(field, isKey))
   return standsForOther(object) === null ? object : { [OBJECT]: object }
@@ -85,5 +86,7 @@ function eachValue(object: object, change: (value: unknown) => unknown): object 
 function standsForOther(object: object): readonly [name: string, content: unknown] | null {
   const entries = Object.entries(object)
   const [entry] = entries
-  return entries.length === 1 && entry !== undefined && [BYTES, BIGINT, DATE, MAP, SET, OBJECT].includes(entry[0]) ? entry : null
+  return entries.length === 1 && entry !== undefined && [BYTES, BIGINT, DATE, MAP, SET, OBJECT].includes(entry[0])
+    ? entry
+    : null
 }

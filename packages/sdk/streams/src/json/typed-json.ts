@@ -31,7 +31,8 @@ function isPlain(value: unknown, depth: number): boolean {
   let areAllPlain = !(value instanceof Map || value instanceof Set)
   if (Array.isArray(value) || !areAllPlain) {
     // JSON has null in place of undefined, which `extendedJson` accepts and `json()` does not.
-    for (const item of value as Iterable<unknown>) if (item === undefined || !isPlain(item, depth + 1)) areAllPlain = false
+    for (const item of value as Iterable<unknown>)
+      if (item === undefined || !isPlain(item, depth + 1)) areAllPlain = false
     return areAllPlain
   }
   if (value.constructor !== Object) refuseOpaque(value)

@@ -97,7 +97,16 @@ export interface RunOptions extends StreamsConnection {
 /** Options of `app.check`. It accepts and ignores the other options of `app.run`. */
 export type CheckOptions = Pick<RunOptions, keyof StreamsConnection | 'dropState' | 'strictGuards'>
 
-type Defaulted = 'stateDir' | 'guarantee' | 'onError' | 'onOutOfRange' | 'dropState' | 'keepRows' | 'standbys' | 'address' | 'log'
+type Defaulted =
+  | 'stateDir'
+  | 'guarantee'
+  | 'onError'
+  | 'onOutOfRange'
+  | 'dropState'
+  | 'keepRows'
+  | 'standbys'
+  | 'address'
+  | 'log'
 
 export interface RunSettings extends Required<Pick<RunOptions, Defaulted>> {
   readonly connection: Connection

@@ -86,7 +86,10 @@ export async function prepareTopics(
     topology.parts.some(({ stores }) => stores.length > 0) ||
     Object.entries(plan.placements).some(([topic, { isDeclared }]) => !isDeclared && (plan.sizes.get(topic) ?? 0) > 1)
   const others = [...outputs, ...(needsBackups ? [processedTopic(topology.name)] : [])]
-  const found = await findTopics(client, others.map(({ name }) => name))
+  const found = await findTopics(
+    client,
+    others.map(({ name }) => name),
+  )
   const existing = new Set([...plan.sizes.keys(), ...found.map(({ name }) => name)])
   const missing = [...internalTopics(topology, counts), ...others].filter(
     ({ name }, at, all) => !existing.has(name) && all.findIndex((other) => other.name === name) === at,
@@ -219,8 +222,14 @@ const WHOLE_RETENTION = { 'segment.ms': String(Number.MAX_SAFE_INTEGER), 'segmen
 
 function resultTopics({ nodes }: Topology): NewTopic[] {
   const sinks = nodes.flatMap((node) => (node.kind === 'sink' && node.role === 'topic' ? node : []))
-  return Array.from(Map.groupBy(sinks, ({ topic }) => topic), ([name, own]) => ({
-    name,
-    configs: { ...ANY_TIME, ...(own.every(({ isTable }) => isTable) ? { 'cleanup.policy': 'compact' } : WHOLE_RETENTION) },
-  }))
+  return Array.from(
+    Map.groupBy(sinks, ({ topic }) => topic),
+    ([name, own]) => ({
+      name,
+      configs: {
+        ...ANY_TIME,
+        ...(own.every(({ isTable }) => isTable) ? { 'cleanup.policy': 'compact' } : WHOLE_RETENTION),
+      },
+    }),
+  )
 }

@@ -1,14 +1,7 @@
-import { ErrorCode, MillraceError, isRetriable } from '@millrace/base'
-import {
-  type Health,
-  KafkaError,
-  type WorkGroup,
-  type WorkPart,
-  AuthorizationError,
-  findAuthorizationError,
-} from '@millrace/client'
+import { isRetriable } from '@millrace/base'
+import type { Health, WorkGroup, WorkPart } from '@millrace/client'
 import type { HealthMonitor, HealthSample } from '@millrace/client/internal'
-import { subTopologyName, type SubTopology, type Topology } from '../graph/topology.ts'
+import { subTopologyName, type SubTopology } from '../graph/topology.ts'
 import { StepError } from '../task/step-error.ts'
 import { type ClientHandle, openClient } from './connection.ts'
 import { GlobalTables } from './state/global-tables.ts'
@@ -29,12 +22,20 @@ import { RemovedTasks } from './versions/removed-tasks.ts'
 import { Rollout } from './versions/rollout.ts'
 import { Standby, Standbys } from './state/standby.ts'
 import { prepareSchemas } from './versions/schema-check.ts'
-import { checkNames, checkTopology, storeAgain, storedVersion, type Versions, withProposal } from './versions/stored-topology.ts'
+import {
+  checkNames,
+  checkTopology,
+  storeAgain,
+  storedVersion,
+  type Versions,
+  withProposal,
+} from './versions/stored-topology.ts'
 import type { LoopDeps, TaskDeps } from './tasks/task-loop.ts'
 import { TaskRunner, type TaskStatus } from './tasks/task-runner.ts'
 import { resolveStateDir } from './state/task-state.ts'
 import { checkTableAccess, completeConfigs, prepareTopics, taskIds } from './topics.ts'
 import type { WorkerStore } from './state/worker-store.ts'
+import { explainError, unwrapDenial } from './worker-errors.ts'
 import type { World } from './world.ts'
 
 type WorkerDeps = Omit<TaskDeps, 'global' | 'counts'> &
@@ -147,7 +148,10 @@ export class Worker implements AsyncDisposable {
       idleMs: deps.idleMs,
       client,
       partitionCount: (topic) =>
-        Math.min(placements.of(topic) ? placements.size(topic) : (counts.get(topic) ?? Infinity), this.globals?.partitionCount(topic) ?? Infinity),
+        Math.min(
+          placements.of(topic) ? placements.size(topic) : (counts.get(topic) ?? Infinity),
+          this.globals?.partitionCount(topic) ?? Infinity,
+        ),
       isOutdated: () => placements.isOutdated(),
       topics: [...[...topology.parts, topology.globals].flatMap(inputTopics), `${topology.name}-topology`],
       log: settings.log,
@@ -426,29 +430,4 @@ export class Worker implements AsyncDisposable {
     if (subTopology === undefined) throw new Error(`the topology has no part ${work}`)
     return subTopology
   }
-}
-
-function explainError(group: string, error: Error): Error {
-  if (!(error instanceof KafkaError && error.code === ErrorCode.INCONSISTENT_GROUP_PROTOCOL)) return error
-  return new MillraceError('REQUEST_REFUSED', `The group ${group} has members that are not workers of this library.`, {
-    cause: error,
-    fix: 'Stop them first if they are an earlier version of the application, or rename the application.',
-  })
-}
-
-/**
- * Returns the authorization error behind `error`, or `error` itself if there is none. If `describe` was denied, the
- * result names the `read` or `write` permission that the application really needs, so that one ACL command fixes it.
- */
-function unwrapDenial(error: Error, { name, nodes }: Topology, deadLetterTopic: string | null): Error {
-  const denial = findAuthorizationError(error)
-  if (!(denial instanceof AuthorizationError)) return denial ?? error
-  const { resourceType, resourceName = '' } = denial.missing[0] ?? {}
-  if (resourceType === 'group') return resourceName === name ? denial.needing('read') : denial
-  if (resourceType !== 'topic') return denial
-  const uses = (kind: 'source' | 'sink'): boolean =>
-    nodes.some((node) => node.kind === kind && node.topic === resourceName)
-  if (uses('source')) return denial.needing('read')
-  if (uses('sink') || resourceName === deadLetterTopic) return denial.needing('write')
-  return resourceName.startsWith(`${name}-`) ? denial.needing('read') : denial
 }

@@ -279,7 +279,8 @@ export function resolve(join: ForeignKeyJoin): OperatorFactory {
       // A result without a match is from an earlier release, whose rows all subscribe again to get one.
       const earlier = matches.get(row.key) === undefined ? results.get(row.key) : undefined
       match(value)
-      if (earlier !== undefined && orNothing(() => isSameValue(earlier, merged(join, left, value))).value === true) return
+      if (earlier !== undefined && orNothing(() => isSameValue(earlier, merged(join, left, value))).value === true)
+        return
       // Use the left row's timestamp if it is later than the response's. Otherwise the new result could have an older
       // timestamp than the result that it replaces, and a downstream `asOf` join would see the two in the wrong order.
       const source = { timestamp: context.resultTime(row.timestamp, timestamp), headers: row.headers }
@@ -294,7 +295,11 @@ function merged({ kind, merge, right }: ForeignKeyJoin, left: unknown, value: st
 }
 
 /** Corrects the results that this version computes differently. A row whose left value has changed gets a response. */
-function* recomputeAll(context: StepContext, join: ForeignKeyJoin, change: (row: Row, compute: () => unknown) => void): Job {
+function* recomputeAll(
+  context: StepContext,
+  join: ForeignKeyJoin,
+  change: (row: Row, compute: () => unknown) => void,
+): Job {
   const [results, matches] = [context.store(join.name), context.store<unknown, Match>(join.matches)]
   const [lookup, referrers] = [join.left.table.read(context), context.store<unknown, Referrer>(join.left.emitted)]
   let hasFailed = false
@@ -311,5 +316,7 @@ function* recomputeAll(context: StepContext, join: ForeignKeyJoin, change: (row:
     context.resume(row, null, () => change(row, () => value))
   })
   if (hasFailed)
-    context.warn?.(`the function of ${join.name} fails for some rows, which keep their results until they are written again`)
+    context.warn?.(
+      `the function of ${join.name} fails for some rows, which keep their results until they are written again`,
+    )
 }

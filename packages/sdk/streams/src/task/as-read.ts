@@ -28,5 +28,7 @@ export function encodeAsRead(
   const encoded = format.encode(value, context)
   if (Buffer.compare(encoded, read) === 0) return read
   // Values with types that JSON lacks are encoded anew, because only the application's own topics may hold their bytes.
-  return !isTyped(read) && Buffer.compare(encoded, format.encode(JSON_FORMAT.decode(read), context)) === 0 ? read : encoded
+  return !isTyped(read) && Buffer.compare(encoded, format.encode(JSON_FORMAT.decode(read), context)) === 0
+    ? read
+    : encoded
 }

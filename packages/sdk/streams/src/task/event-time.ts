@@ -184,8 +184,8 @@ export class InputWatermark implements Watermark {
   }
 
   /**
-   * Returns the event time that a record shows its input to have reached. No event happens after its record was written,
-   * or in the future, so one producer with a fast clock cannot make the records of the others late.
+   * Returns the event time that a record shows its input to have reached. No event happens after its record was
+   * written, or in the future, so one producer with a fast clock cannot make the records of the others late.
    */
   protected reachedBy(eventTime: number, writtenAt: number, realTime: number): number {
     // A record without a timestamp has -1.

@@ -7,7 +7,9 @@ const MAX_DEPTH = 32
 
 /** Whether the values of a format need no check: it keeps their types, or the application accepts their loss. */
 export function keepsTypes(format: Format<unknown>): boolean {
-  return 'keepsTypes' in format ? format.keepsTypes === true : [text, bytes, json({ lossy: true })].includes(format as never)
+  return 'keepsTypes' in format
+    ? format.keepsTypes === true
+    : [text, bytes, json({ lossy: true })].includes(format as never)
 }
 
 /** Whether a value has a part that `findLostType` could report. This is much faster than reading the value back. */
@@ -20,7 +22,8 @@ export function mayLoseType(value: unknown, depth: number = 0): boolean {
 
 /**
  * Describes a type that a value has before it is stored, but not after it is read back, or null. A format that
- * calls `JSON.stringify`, for example, turns a `Date` into a string and a `Set` into an empty object. The cache hides that until a restart.
+ * calls `JSON.stringify`, for example, turns a `Date` into a string and a `Set` into an empty object. The cache hides
+ * that until a restart.
  */
 export function findLostType(value: unknown, restored: unknown, seen: Set<object> = new Set()): string | null {
   if (typeof value === 'number') return restored === null ? String(value) : null

@@ -1,7 +1,7 @@
 import type { ConsumedRecord } from '@millrace/client'
 import { OldValue, Row } from '../row.ts'
 import { isForeign } from './merged-watermark.ts'
-import { addressOf, readRedelivery, type Redelivery, withoutRedelivery } from './redelivery-plan.ts'
+import { addressOf, readRedeliveries, type Redelivery, Undeliverable, withoutRedelivery } from './redelivery-plan.ts'
 import { readRow, type Source } from './source.ts'
 import type { StepErrors } from './step-error.ts'
 import type { TaskStore } from './store.ts'
@@ -37,32 +37,45 @@ export class Redeliveries {
     const { application, subTopology } = this.options
     const source = subTopology.sources.find(({ topic, role }) => topic === record.topic && role !== 'global')
     if (source === undefined || isForeign(record)) return false
+    let deliveries: (() => void)[]
     try {
-      const redelivery = readRedelivery(record, application)
-      if (redelivery === undefined) return false
-      this.deliver(redelivery, record)
+      deliveries = readRedeliveries(record, application).map((redelivery) => this.prepare(redelivery, record))
     } catch (error) {
-      this.deps.errors.fail(source.name, null, error)
+      this.deps.errors.fail(source.name, null, new Undeliverable((error as Error).message))
+      return true
     }
-    return true
+    for (const deliver of deliveries) deliver()
+    return deliveries.length > 0
   }
 
-  private deliver({ node: address, input = 0, row, table, timestamp }: Redelivery, record: ConsumedRecord): void {
+  /** Throws if this version does not have the step. */
+  private prepare({ node: address, input = 0, row, table, timestamp }: Redelivery, record: ConsumedRecord): () => void {
     const { subTopology } = this.options
-    const { forwarders, receivers, stores } = this.deps
+    const { forwarders, receivers, stores, errors } = this.deps
     const name = subTopology.nodes.find((node) => addressOf(subTopology, node) === address)?.name
-    for (const [source, forward] of forwarders) {
-      if (source.node.name !== name) continue
-      const read = readRow(source.node, { ...record, timestamp, headers: withoutRedelivery(record.headers) }, record.timestamp)
-      return read === null ? undefined : forward(read)
-    }
+    for (const [{ node }, forward] of forwarders)
+      if (node.name === name)
+        return () => {
+          try {
+            const read = readRow(
+              node,
+              { ...record, timestamp, headers: withoutRedelivery(record.headers) },
+              record.timestamp,
+            )
+            if (read !== null) forward(read)
+          } catch (error) {
+            errors.fail(name, null, error)
+          }
+        }
     const [receive, store] = [receivers.get(name ?? ''), stores.get(table ?? '')]
     if (receive === undefined || row === undefined || (table !== undefined && store === undefined))
       throw new Error(`the record was sent back for the step "${address}", which this version does not have`)
     const { key, value, headers } = row
-    if (store === undefined) return receive(new Row(key, value, { timestamp, headers }), input)
-    const { value: stored, timestamp: storedAt } = store.entry(key)
-    const present = stored === undefined ? null : (store.spec.shown?.(stored) ?? stored)
-    receive(new Row(key, present, { timestamp: Math.max(timestamp, storedAt), headers }, UNKNOWN), input)
+    if (store === undefined) return () => receive(new Row(key, value, { timestamp, headers }), input)
+    return () => {
+      const { value: stored, timestamp: storedAt } = store.entry(key)
+      const present = stored === undefined ? null : (store.spec.shown?.(stored) ?? stored)
+      receive(new Row(key, present, { timestamp: Math.max(timestamp, storedAt), headers }, UNKNOWN), input)
+    }
   }
 }

@@ -1,5 +1,5 @@
 // A dead letter that is sent back must reach the step that failed, and no step that has already handled it. Unless the
-// record has had no other effect, its dead letter therefore names that step in a header, with the row that it received.
+// record has had no other effect, its dead letter therefore has a header for each failure, with the step and its row.
 import type { ConsumedRecord, RecordHeader } from '@millrace/client'
 import { REDELIVERY } from '@millrace/client/internal'
 import type { Input, Node, SourceNode } from '../graph/node.ts'
@@ -33,17 +33,31 @@ const ONE_TO_ONE: ReadonlySet<string> = new Set([
   'mapAsync',
   'predict',
 ])
-const TABLE_CHANGES: ReadonlySet<string> = new Set(['table', 'aggregate', 'join', 'groupBy', 'subscribe', 'answer', 'copy'])
+const TABLE_CHANGES: ReadonlySet<string> = new Set([
+  'table',
+  'aggregate',
+  'join',
+  'groupBy',
+  'subscribe',
+  'answer',
+  'copy',
+])
 
 export function redeliveryHeader(redelivery: Redelivery): RecordHeader {
   return { key: REDELIVERY, value: encodeTyped(redelivery) }
 }
 
-/** Returns what a record's header says to this application. Throws if the header is not valid. */
-export function readRedelivery({ headers }: ConsumedRecord, application: string): Redelivery | undefined {
-  const value = headers.findLast(({ key }) => key === REDELIVERY)?.value
-  const found = value ? (decodeTyped(value) as Redelivery) : undefined
-  return found?.application === application ? found : undefined
+/** A record that was sent back has reached none of the steps that it names. */
+export class Undeliverable extends Error {
+  override readonly name = 'Undeliverable'
+}
+
+/** Returns what a record's headers say to this application. */
+export function readRedeliveries({ headers }: ConsumedRecord, application: string): Redelivery[] {
+  const all = headers.flatMap(({ key, value }) =>
+    key === REDELIVERY && value ? [decodeTyped(value) as Redelivery] : [],
+  )
+  return all.filter((redelivery) => redelivery.application === application)
 }
 
 export function withoutRedelivery(headers: readonly RecordHeader[]): readonly RecordHeader[] {
@@ -64,15 +78,23 @@ export function addressOf({ nodes }: Pick<SubTopology, 'nodes'>, node: Node): st
 }
 
 /**
- * Decides how a failed record can be sent back: as it is, with a `Redelivery`, or not at all, because it has had some of
- * its effects in the step that failed.
+ * Decides how a failed record can be sent back: as it is, with a `Redelivery`, or not at all, because it has had some
+ * of its effects in the step that failed.
  */
-export function planRedelivery(topology: Topology, subTopology: SubTopology, error: StepError): Redelivery | 'as it is' | null {
+export function planRedelivery(
+  topology: Topology,
+  subTopology: SubTopology,
+  error: StepError,
+): Redelivery | 'as it is' | null {
   const { record, input } = error
   const named = (name: string | undefined): Node | undefined => topology.nodes.find((node) => node.name === name)
   const sources = subTopology.sources.filter(({ topic }) => topic === input?.topic)
   const node = subTopology.nodes.find(({ name }) => name === error.step)
-  const at = (target: Node) => ({ application: topology.name, node: addressOf(subTopology, target), timestamp: (record ?? input)?.timestamp ?? 0 })
+  const at = (target: Node) => ({
+    application: topology.name,
+    node: addressOf(subTopology, target),
+    timestamp: (record ?? input)?.timestamp ?? 0,
+  })
   // Writing a row of a table again has the effect of writing it once.
   const otherwise = sources.length > 0 && sources.every(({ role }) => role === 'table') ? 'as it is' : null
   if (node === undefined) return otherwise
@@ -80,12 +102,18 @@ export function planRedelivery(topology: Topology, subTopology: SubTopology, err
   if (sources.length === 1 && isOnlyReader(subTopology, node, sources[0] as SourceNode)) return 'as it is'
   if (node.kind === 'source') return at(node)
   // A step with two inputs reports a failed pair after it has stored the record.
-  const side = error.side ?? (input !== null && (node.inputs.length === 1 || (node.kind === 'step' && node.type === 'asOf')) ? 0 : undefined)
+  const side =
+    error.side ??
+    (input !== null && (node.inputs.length === 1 || (node.kind === 'step' && node.type === 'asOf')) ? 0 : undefined)
   if (side === undefined || !(record instanceof Row)) return otherwise
   const { key, value, headers } = record
   let [reader, index, from]: [Node, number, Node | undefined] = [node, side, named(node.inputs[side]?.node)]
-  if (from === undefined || !isTableChange(topology, from)) return { ...at(node), input: side, row: { key, value, headers } }
-  while (from?.kind === 'step' && (['map', 'filter'].includes(from.type) || (from.type === 'join' && !('by' in from.settings))))
+  if (from === undefined || !isTableChange(topology, from))
+    return { ...at(node), input: side, row: { key, value, headers } }
+  while (
+    from?.kind === 'step' &&
+    (['map', 'filter'].includes(from.type) || (from.type === 'join' && !('by' in from.settings)))
+  )
     [reader, index, from] = [from, 0, named(from.inputs[0]?.node)]
   const store = from?.kind === 'step' ? from.stores.find(({ role }) => role === 'table') : undefined
   if (store === undefined || (store.topic !== undefined && otherwise !== null)) return otherwise

@@ -28,7 +28,11 @@ export interface Destination {
  * something first, such as a schema, the row waits, and so do all later rows, to preserve the order.
  */
 export function sinkOperator(given: SinkNode, to: Destination, pending: PendingWork): Receive {
-  const node = { ...given, key: SmallJson.for(given.key), value: SmallJson.for(given.value, { keepsTypes: given.role !== 'topic' }) }
+  const node = {
+    ...given,
+    key: SmallJson.for(given.key),
+    value: SmallJson.for(given.value, { keepsTypes: given.role !== 'topic' }),
+  }
   const write = node.role === 'topic' ? resultWriter(node, to) : changeWriter(node, to)
   const mayLoad = node.key.prepareEncode !== undefined || node.value.prepareEncode !== undefined
   /** The queued rows. The first is waiting for its format to load, and the rest wait behind it. */

@@ -80,7 +80,10 @@ export class Source {
 
   /** Advances the source's clock. `unread` lists the topics that have unprocessed records. */
   advance(clock: Clock, unread: readonly string[]): void {
-    const { watermark, node: { topic } } = this
+    const {
+      watermark,
+      node: { topic },
+    } = this
     this.partition.hasUnread = unread.includes(topic)
     if (watermark instanceof MergedWatermark) {
       const all = new Set(unread)
@@ -203,7 +206,11 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
 }
 
 /** Decodes a record. Returns null for a tombstone that a stream skips. Throws what the formats throw. */
-export function readRow({ role, key, value, at, skipsTombstones }: SourceNode, record: ConsumedRecord, now: number): Row | null {
+export function readRow(
+  { role, key, value, at, skipsTombstones }: SourceNode,
+  record: ConsumedRecord,
+  now: number,
+): Row | null {
   const { topic, headers: all } = record
   const isTombstone = record.value === null && role === 'stream'
   if (isTombstone && (skipsTombstones === true || record.key === null)) return null
@@ -235,7 +242,8 @@ function repartitionedRow(
   record: ConsumedRecord,
 ): Row {
   const { timestamp, headers } = ownTime(record)
-  if (value === null && headers.at(-1)?.key === TOMBSTONE) return new Tombstone(key, { timestamp, headers: headers.slice(0, -1) })
+  if (value === null && headers.at(-1)?.key === TOMBSTONE)
+    return new Tombstone(key, { timestamp, headers: headers.slice(0, -1) })
   const before = readOldValue(headers)
   if (before === null) return new Row(key, value, { timestamp, headers, value, bytes })
   const old = format.decode(before, { topic: record.topic, part: 'value' })

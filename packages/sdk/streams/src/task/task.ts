@@ -307,7 +307,8 @@ export class Task {
     const joined = new Set(options.subTopology.steps.flatMap(({ reads }) => (reads.includes(node.name) ? reads : [])))
     joined.delete(node.name)
     const late = dropsLate(options.subTopology, node)
-      ? (row: Row): void => host.late?.(new StepError(node.name, { record: row, input: errors.input }, 'the record is late'))
+      ? (row: Row): void =>
+          host.late?.(new StepError(node.name, { record: row, input: errors.input }, 'the record is late'))
       : forwarder(options.subTopology, { node: node.name, output: 'late' }, receivers)
     const context: StepContext = {
       partition: options.partition,

@@ -23,7 +23,7 @@ it.each([3, 2])(
     await recreate(2)
     const options = { onOutOfRange: 'earliest' } as const
     const refused = start(cluster, collecting(), options).then(({ finished }) => finished)
-    expect(await refused.catch(describeError)).toContain('Create it with 3 partitions')
+    expect(await refused.catch(describeError)).toContain('Give it 3 partitions')
     if (partitions === 3) await recreate(3)
     await using _ = await (partitions === 3
       ? start(cluster, collecting(), options)
@@ -51,37 +51,39 @@ it.each(['repartition', 'globalTable'])('joins topics of different partition cou
   await expect.poll(() => results(cluster)).toEqual(each('a1'))
 })
 
-it('keeps state by object keys if the table of a new join is repartitioned', async () => {
-  await using cluster = await startCluster({ topics: { ...topics, prices: { partitions: 3 } } })
-  const key = json<{ zone: number; id: string | null }>()
-  const version = (join?: 'directly' | 'repartitioned'): App => {
-    const app = streams('app')
-    const counts = app
-      .stream('events')
-      .keyBy((_, { key: id }) => ({ zone: 1, id }), { key })
-      .aggregate('counts', { n: count() })
-    const read = join && app.table('prices', { key, value: json<number>() })
-    const prices = join === 'repartitioned' ? read?.changes().repartition('moved').toTable('moved-prices') : read
-    const totals = prices
-      ? counts.join('priced', prices, {}, ({ n }, price) => n * (price ?? 0))
-      : counts.map(({ n }) => n)
-    totals
-      .changes()
-      .keyBy((_, record) => `${record.key.id}`)
-      .to('out')
-    return app
-  }
-  await cluster.send(
-    'prices',
-    KEYS.map((id) => ({ key: { zone: 1, id }, value: '10' })),
-    { key },
-  )
-  await cluster.send('events', placed('', 3))
-  await using first = await start(cluster, version())
-  await expect.poll(() => results(cluster)).toEqual(each(1))
-  await first.close()
-  expect(await start(cluster, version('directly')).catch(describeError)).toContain('Repartition the other side')
-  await cluster.send('events', placed('', 3))
-  await using _ = await start(cluster, version('repartitioned'))
-  await expect.poll(() => results(cluster)).toEqual(each(20))
-})
+it.each(['directly', 'repartitioned'] as const)(
+  'keeps state by object keys if the table of a new join is read %s',
+  async (way) => {
+    await using cluster = await startCluster({ topics: { ...topics, prices: { partitions: 3 } } })
+    const key = json<{ zone: number; id: string | null }>()
+    const version = (join?: 'directly' | 'repartitioned'): App => {
+      const app = streams('app')
+      const counts = app
+        .stream('events')
+        .keyBy((_, { key: id }) => ({ zone: 1, id }), { key })
+        .aggregate('counts', { n: count() })
+      const read = join && app.table('prices', { key, value: json<number>() })
+      const prices = join === 'repartitioned' ? read?.changes().repartition('moved').toTable('moved-prices') : read
+      const totals = prices
+        ? counts.join('priced', prices, {}, ({ n }, price) => n * (price ?? 0))
+        : counts.map(({ n }) => n)
+      totals
+        .changes()
+        .keyBy((_, record) => `${record.key.id}`)
+        .to('out')
+      return app
+    }
+    await cluster.send(
+      'prices',
+      KEYS.map((id) => ({ key: { zone: 1, id }, value: '10' })),
+      { key },
+    )
+    await cluster.send('events', placed('', 3))
+    await using first = await start(cluster, version())
+    await expect.poll(() => results(cluster)).toEqual(each(1))
+    await first.close()
+    await cluster.send('events', placed('', 3))
+    await using _ = await start(cluster, version(way))
+    await expect.poll(() => results(cluster)).toEqual(each(20))
+  },
+)

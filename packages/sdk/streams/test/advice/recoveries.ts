@@ -1,7 +1,6 @@
 // Each failure happens after a first version has counted the rides `aab`. Then `ab` follow, and the last version must
 // have the totals of plain code: of all rides, unless the advice says that it loses some.
 import { join } from 'node:path'
-import { json, text } from '@millrace/client'
 import { type App, count, sum } from '@millrace/streams'
 import { expect, vi } from 'vitest'
 import { LOG } from '../run/application.ts'
@@ -136,12 +135,8 @@ export const FAILURES: Readonly<Record<string, Failure>> = {
     },
   },
   'a state loses a type': {
-    cause: (site) =>
-      site.refusal(
-        remembering(() => new Date()),
-        { strictGuards: true },
-      ),
-    advice: { 'Store plain JSON data.': (site) => site.run(remembering(Date.now), { strictGuards: true }) },
+    cause: (site) => site.refusal(remembering(() => new URL('https://example.com/'))),
+    advice: { 'Convert it to plain data first.': (site) => site.run(remembering(() => 'https://example.com/')) },
   },
   'a function returns a promise': {
     cause: (site) =>
@@ -362,36 +357,6 @@ export const FAILURES: Readonly<Record<string, Failure>> = {
     advice: {
       'Start the newer version again': (site) => site.run(withAdded()),
       'stop all workers and then start this one': (site) => site.run(counting(), { dropState: ['added'] }),
-    },
-  },
-  'two keys are rounded to one': {
-    async cause(site) {
-      const ids = ['1541815603606036481', '1541815603606036482']
-      await site.admin.createTopic({ name: 'ids' })
-      await site.cluster.send(
-        'ids',
-        Array.from(ids, (key) => ({ key, value: key })),
-      )
-      return site.refusal(
-        tally((rides, app) => {
-          rides.aggregate('counts', { n: count() }).to('totals')
-          app.stream('ids', { key: json() }).aggregate('rounded', { n: count() })
-        }),
-      )
-    },
-    advice: {
-      'Read the keys as text or with a format that has bigints': async (site) => {
-        const app = tally((rides, own) => {
-          rides.aggregate('counts', { n: count() }).to('totals')
-          own.stream('ids', { key: text }).aggregate('exact', { n: count() }).to('copies')
-        })
-        await using _ = await site.start(app, { dropState: ['rounded'] })
-        await site.expectTotals(site.rides)
-        expect(await site.cluster.records('copies', { count: 2 })).toMatchObject([
-          { value: '{"n":1}' },
-          { value: '{"n":1}' },
-        ])
-      },
     },
   },
   'the state directory is in use': {

@@ -34,28 +34,29 @@ async function acceptLoss({ client: { admin } }: TestCluster): Promise<void> {
 }
 
 it.each([
-  { topic: 'totals', secured: false, strictGuards: false },
-  { topic: 'totals', secured: true, strictGuards: true },
-  { topic: CHANGELOG, secured: false, strictGuards: false },
-  { topic: CHANGELOG, secured: true, strictGuards: false },
-])('a worker that starts without a topic waits for the undelete: %j', async ({ topic, secured, strictGuards }) => {
+  { topic: 'totals', secured: false },
+  { topic: 'totals', secured: true },
+  { topic: CHANGELOG, secured: false },
+  { topic: CHANGELOG, secured: true },
+])('a worker that starts without a topic waits for the undelete: %j', async ({ topic, secured }) => {
   await using cluster = await afterOneRide({ secured })
   await cluster.client.admin.backUpAndDeleteTopic(topic)
   await cluster.send('rides', [RIDE])
-  await using worker = await startWorker(cluster, tally(), { stateDir: await stateFolder(), strictGuards, log: LOG })
+  await using worker = await startWorker(cluster, tally(), { stateDir: await stateFolder(), log: LOG })
   await expect.poll(() => worker.health().reason, { ...POLL, interval: 10 }).toContain(topic)
   expect(worker.health().live).toBe(true)
   await cluster.client.admin.undeleteTopic(topic)
   expect((await cluster.records('totals', { count: 2 })).at(-1)?.value).toBe('{"n":2}')
 })
 
-it('a worker that may not see the backups warns and creates a deleted output again', async () => {
-  await using cluster = await afterOneRide({ secured: true })
-  await cluster.client.admin.backUpAndDeleteTopic('totals')
+it('a worker continues when the operator creates a deleted output again', async () => {
+  await using cluster = await afterOneRide()
+  await cluster.client.admin.deleteTopic('totals', { skipBackup: true })
   await cluster.send('rides', [RIDE])
   const log = { ...LOG, warn: vi.fn<typeof LOG.warn>() }
   await using _ = await startWorker(cluster, tally(), { stateDir: await stateFolder(), log })
-  expect(log.warn).toHaveBeenCalledWith({}, expect.stringContaining('totals was deleted, and is created again'))
+  expect(log.warn).toHaveBeenCalledWith({}, expect.stringMatching(/totals was deleted.*create it yourself/))
+  await cluster.client.admin.createTopic({ name: 'totals' })
   expect(await cluster.records('totals', { count: 1 })).toMatchObject([{ value: '{"n":2}' }])
 })
 

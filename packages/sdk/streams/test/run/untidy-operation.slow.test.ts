@@ -83,7 +83,7 @@ it('with strict guards, only the record fails whose value the state would change
     .stream('orders')
     .aggregate('amounts', { all: collect((value) => Number(Buffer.from(value).toString())) })
     .to('out')
-  const options = { stateDir: await stateFolder(), strictGuards: true, onError: { deadLetter: 'failed' }, log: LOG }
+  const options = { stateDir: await stateFolder(), onError: { deadLetter: 'failed' }, log: LOG }
   await using _ = await startWorker(cluster, app, options)
   expect((await cluster.records('out', { count: 2 })).at(-1)?.value).toBe('{"all":[1,2]}')
   expect(await cluster.records('failed', { count: 1 })).toMatchObject([{ value: 'tea' }])

@@ -168,18 +168,21 @@ it('refuses a version that would lose state', async () => {
   await using _ = await startWorker(cluster, renamed, { stateDir, dropState: ['sums'] })
 })
 
-it('reads partitions that are added while it runs', async () => {
+it.each([
+  [{}, 1],
+  [{ partitioner: 'custom' }, 3],
+] as const)('reads partitions that are added while it runs: %j', async (declared, tasks) => {
   await using cluster = await startCluster({ topics: { orders: {}, prices: {} } })
   const app = streams('shop')
   const prices = app.globalTable('prices', { value: text })
-  const orders = app.stream('orders', { value: text })
+  const orders = app.stream('orders', { value: text, ...declared })
   orders.join('priced', prices, { key: (order) => order }, (order, price) => `${order} ${price}`).to('invoices')
   const stateDir = await stateFolder()
   await using first = await startWorker(cluster, app, { stateDir })
   for (const topic of ['orders', 'prices']) await cluster.client.admin.createPartitions(topic, 3)
   // Starting a second worker causes a rebalance, which makes the first worker notice the new partitions.
   await using second = await startWorker(cluster, app, { stateDir })
-  await expect.poll(() => first.tasks.length + second.tasks.length).toBe(3)
+  await expect.poll(() => first.tasks.length + second.tasks.length).toBe(tasks)
   await using client = createClient(cluster.connection)
   const producer = client.producer()
   const partition = 2

@@ -12,7 +12,7 @@ interface Order {
 const VALUES = [
   '{"id":1234567890123456789,"total":5}',
   '{"total":5.0}',
-  '{"total":1e400}',
+  '{"total":0.10000000000000000000001}',
   '{ "total": 5, "note": "\\u00e9" }',
   '1234567890123456789',
   '1.0',
@@ -74,7 +74,7 @@ it('a value that was changed in place is written as it is now', () => {
     return order
   }
   expect(results((orders) => orders.map(change)).slice(0, 2)).toEqual([
-    '{"id":1234567890123456800,"total":7}',
+    '{"id":1234567890123456789,"total":7}',
     '{"total":7}',
   ])
 })

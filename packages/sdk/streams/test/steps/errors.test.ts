@@ -1,4 +1,4 @@
-import { json } from '@millrace/client'
+import { json, text } from '@millrace/client'
 import { collect, count, StepError, type Stream, streams, testDriver } from '@millrace/streams'
 import { expect, it, onTestFinished } from 'vitest'
 import { NO_LIMITS } from '../../src/task/topic-limits.ts'
@@ -46,18 +46,33 @@ it('a record that cannot be decoded is the error of its source', () => {
   expect(errors).toMatchObject([{ step: 'read in', record: null, input: { topic: 'in', offset: 0 } }])
 })
 
-it('keyed steps count the records that they drop for lack of a key or value', () => {
+it('keyed steps fail for a record without a key, and count those without a value', () => {
   const app = streams('missing')
   const input = app.stream('in', { value: json<number>() }).map((value) => (value === 2 ? null : value))
   input.aggregate('counts', { n: count() })
   input.window({ tumbling: '1m' }).aggregate('windows', { n: count() }, { emit: 'onClose' })
-  const driver = testDriver(app)
+  input.toTable('latest')
+  input.process('seen', { onRecord: () => undefined })
+  const failed: StepError[] = []
+  const driver = testDriver(app, { onError: (error) => failed.push(error) })
   driver.topic('in').send({ value: 1 })
+  expect(failed.map(({ step }) => step)).toEqual(['counts', 'windows', 'latest', 'seen'])
+  expect(failed[0]?.message).toContain('the record has no key')
   driver.topic('in').send({ key: 'a', value: null })
   driver.topic('in').send({ key: 'a', value: 2 })
   driver.topic('in').send({ key: 'a', value: 1 })
-  for (const step of ['counts', 'windows']) expect(driver.counters(step)).toEqual({ withoutKey: 1, withoutValue: 1 })
+  for (const step of ['counts', 'windows']) expect(driver.counters(step)).toEqual({ withoutValue: 2 })
   expect(driver.store('counts').entries()).toEqual([{ key: 'a', value: { n: 1 } }])
+})
+
+it('a record without a key passes a keyed step with keyBy or filter before it', () => {
+  const app = streams('missing')
+  const input = app.stream('in', { value: text })
+  input.keyBy((value) => value).aggregate('all', { n: count() })
+  input.filter((_, { key }) => key !== null).aggregate('keyed', { n: count() })
+  const driver = testDriver(app)
+  driver.topic('in').send({ value: 'a' })
+  expect(['all', 'keyed'].map((step) => driver.store(step).entries().length)).toEqual([1, 0])
 })
 
 it('lists the available names when a test uses an unknown one', () => {

@@ -54,8 +54,7 @@ it('returning a promise from any synchronous function fails the record', () => {
 it('a value that the state cannot hold is an error of its record', () => {
   const app = streams('ids')
   const ids = app.stream('ids', { value: json<string>() }) as Stream<string, string>
-  // Formats of a schema registry read such integers as bigint.
-  ids.map((id) => (id.length > 15 ? BigInt(id) : Number(id))).toTable('latest')
+  ids.map((id) => (id.length > 15 ? new RegExp(id) : Number(id))).toTable('latest')
   const failed: StepError[] = []
   const driver = testDriver(app, { onError: (error) => failed.push(error) })
   for (const [key, value] of [

@@ -1,5 +1,5 @@
 import { json, text } from '@millrace/client'
-import { type App, count, streams } from '@millrace/streams'
+import { type App, count, max, streams, testDriver } from '@millrace/streams'
 import { expect, it } from 'vitest'
 import { MemoryWorker } from '../../src/driver/memory-worker.ts'
 
@@ -32,12 +32,37 @@ it('a new key is not replaced by that of the input', () => {
   expect(run(rekeying, IDS).keys).toEqual(['1', '1'])
 })
 
-it('an aggregate fails for a key that it would take for another, and for no other', () => {
-  const counting = (app: App): void => app.stream('in', FORMATS).aggregate('counts', { n: count() }).to('out')
-  const [first = '', second = ''] = IDS
-  const spared = [first, first, '2541815603606036481', '1000000000000000']
-  expect(run(counting, [...spared, second])).toEqual({
-    keys: spared,
-    errors: [expect.stringContaining(`counts keeps the key ${second} as 1541815603606036500, like another key`)],
-  })
+it('an aggregate tells keys apart that differ in their last digit', () => {
+  const counting = (app: App): void =>
+    app
+      .stream('in', FORMATS)
+      .aggregate('counts', { n: count() })
+      .filter(({ n }) => n === 2)
+      .to('out')
+  expect(run(counting, [...KEYS, ...KEYS.slice(1, 3)])).toEqual({ keys: KEYS.slice(1, 3), errors: [] })
+})
+
+it('derived values and keys keep the digits of 64-bit IDs', () => {
+  const app = streams('shop')
+  app
+    .stream('in', { value: json<{ user: bigint }>() })
+    .map((order) => ({ ...order, paid: true }))
+    .keyBy((order) => String(order.user))
+    .aggregate('counts', { n: count(), last: max((order) => order.user) })
+    .to('out')
+  const driver = testDriver(app)
+  for (const id of IDS) driver.topic('in').send({ value: { user: BigInt(id) } })
+  expect(driver.topic('out').read()).toMatchObject(IDS.map((key) => ({ key, value: { n: 1, last: BigInt(key) } })))
+})
+
+it('a number and a bigint of the same value are one JSON key', () => {
+  const app = streams('shop')
+  app
+    .stream('in', { value: json<number>() })
+    .flatMap((id) => [id, BigInt(id)])
+    .keyBy((id) => id, { key: json() })
+    .aggregate('counts', { n: count() })
+  const driver = testDriver(app)
+  driver.topic('in').send({ value: 5 })
+  expect(driver.store('counts').entries()).toEqual([{ key: 5, value: { n: 2 } }])
 })

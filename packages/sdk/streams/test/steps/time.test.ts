@@ -205,7 +205,7 @@ it.each(Object.keys(CLOSING) as (keyof typeof CLOSING)[])(
     driver.topic('in').send({ key: 'b', value: 1, timestamp: START })
     driver.advance('2d')
     expect(counts(driver)).toEqual(closed)
-    driver.topic('in').send({ key: null, value: 1 })
+    driver.topic('in').send({ key: 'b', value: null })
     expect(driver.store('counts').entries()).toEqual([])
     expect(driver.store('counts-timers').entries()).toMatchObject([{ key: { key: 'watermark' } }])
   },

@@ -165,7 +165,7 @@ it.each([
   const visits = app.stream('visits', TIMED).aggregate('counts', { n: count() }, { ttl: '10m' })
   const both = app
     .table('users', { value: json() })
-    .join('both', visits, { kind: 'outer' }, (user, all) => [user, all?.n])
+    .join('both', visits, { kind: 'outer' }, (user, all) => [user, all?.n ?? null])
   both
     .changes()
     .filter((pair) => pair !== null)

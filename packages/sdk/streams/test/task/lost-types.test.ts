@@ -14,7 +14,10 @@ const TYPED = [
 
 function storeOf(value: Format<unknown>, stored?: StoreChange): TaskStore<string, unknown> {
   const spec = { name: 'totals', keys: plainKeys(text), value, role: 'table' } as const
-  return new TaskStore(spec, 'topic', { read: () => (stored?.value ? { value: stored.value, timestamp: 0 } : undefined), capacity: 1000 })
+  return new TaskStore(spec, 'topic', {
+    read: () => (stored?.value ? { value: stored.value, timestamp: 0 } : undefined),
+    capacity: 1000,
+  })
 }
 
 function write(value: unknown, format: Format<unknown> = json()): StoreChange {

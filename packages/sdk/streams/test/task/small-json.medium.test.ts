@@ -28,23 +28,23 @@ function outcome(run: () => unknown): unknown {
   }
 }
 
-it('decodes as plain JSON does, also if a character is changed', async () => {
+it('decodes as json() does, also if a character is changed', async () => {
   const edit = fc.tuple(fc.nat(60), fc.nat(1), fc.constantFrom('', ...'0-.e" ,}\\\té'.split('')))
   await fc.assert(
     fc.property(fc.oneof(scalar, flat), edit, (value, [at, removed, inserted]) => {
-      const [format, text] = [new SmallJson(), JSON.stringify(value)]
+      const [format, text] = [new SmallJson({ keepsTypes: false }), JSON.stringify(value)]
       const start = at % (text.length + 1)
       const edited = text.slice(0, start) + inserted + text.slice(start + removed)
       const all = [text, text, edited].map((source) => Buffer.from(source))
       expect(all.map((bytes) => outcome(() => format.decode(bytes)))).toEqual(
-        all.map((bytes) => outcome(() => json({ lossy: true }).decode(bytes))),
+        all.map((bytes) => outcome(() => json().decode(bytes))),
       )
     }),
     RUNS,
   )
 })
 
-it('encodes as plain JSON does', async () => {
+it('encodes as json() does', async () => {
   const others = fc.anything({
     maxDepth: 2,
     withDate: true,
@@ -54,7 +54,7 @@ it('encodes as plain JSON does', async () => {
   })
   await fc.assert(
     fc.property(fc.oneof(scalar, flat, fc.array(digits, { maxLength: 40, size: 'max' }), others), (value) => {
-      const [ours, theirs] = [new SmallJson(), json({ lossy: true })].map((format) =>
+      const [ours, theirs] = [new SmallJson({ keepsTypes: false }), json()].map((format) =>
         outcome(() => Buffer.from(format.encode(value)).toString()),
       )
       expect(ours).toBe(theirs)

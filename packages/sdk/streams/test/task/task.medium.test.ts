@@ -35,6 +35,7 @@ class Worker {
       subTopology,
       partition: 0,
       now: 0,
+      trustsTimestamps: true,
       idleMs: 10_000,
       cacheBytes: 400,
       writers: {},

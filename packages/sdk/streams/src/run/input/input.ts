@@ -44,7 +44,10 @@ export function openFeed(
   { topic, partition, offset }: InputPosition,
   { check, prefetchBytes = PREFETCH_BYTES }: FeedOptions = {},
 ): Feed {
-  const consumer = client.consumer({ assign: [{ topic, partition, from: { offset } }], prefetchBytes: Math.ceil(Math.min(prefetchBytes, PREFETCH_BYTES)) })
+  const consumer = client.consumer({
+    assign: [{ topic, partition, from: { offset } }],
+    prefetchBytes: Math.ceil(Math.min(prefetchBytes, PREFETCH_BYTES)),
+  })
   const batches: AsyncIterator<readonly ConsumedRecord[], undefined> = consumer.batches()[Symbol.asyncIterator]()
   let isChecking = false
   return {

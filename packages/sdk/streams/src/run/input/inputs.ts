@@ -97,7 +97,12 @@ export class Inputs {
         const feed =
           (merged && this.readers?.feed(position, share)) ??
           openFeed(client, position, { check: deps.placements?.checkerOf(topic) })
-        return new Input(feed, position, () => this.changed(), () => world.now())
+        return new Input(
+          feed,
+          position,
+          () => this.changed(),
+          () => world.now(),
+        )
       })
       return { start, inputs }
     })
@@ -171,7 +176,11 @@ export class Inputs {
       const offsets = inputs.map(({ offset }) => offset)
       const { partition, merged } = start
       if (merged?.task === undefined) return { ...start, offset: offsets[0] as number }
-      return { ...start, offset: offsets[partition] as number, merged: { ...merged, task: { ...merged.task, offsets } } }
+      return {
+        ...start,
+        offset: offsets[partition] as number,
+        merged: { ...merged, task: { ...merged.task, offsets } },
+      }
     })
   }
 
@@ -291,25 +300,29 @@ export class Inputs {
       const isHeld = (input: Input): boolean => (this.heldSince.get(input) ?? Infinity) < limit
       // A merged input has to wait, because the hidden records can be older ones of the same keys.
       const isOverdue = (input: Input): boolean => isHeld(input) && !this.merged.has(input)
-      for (const input of inputs) if (isHeld(input) && !isOverdue(input) && input.head === undefined) this.warnOfWait(input)
+      for (const input of inputs)
+        if (isHeld(input) && !isOverdue(input) && input.head === undefined) this.warnOfWait(input)
       const stable = inputs.some(isOverdue) ? await admin.partitionOffsets(partitions, 'last-stable') : ends
-      this.world.after(inputs.some((input) => isHeld(input) && input.head === undefined) ? CHECKED_MS : RETRY_MS, () => {
-        this.guard(() => {
-          const now = this.world.now()
-          for (const [at, input] of inputs.entries()) {
-            this.ends.set(input, ends[at] ?? 0)
-            if (input.skipMarkers() >= (ends[at] ?? Infinity)) this.heldSince.delete(input)
-            else if (!this.heldSince.has(input)) this.heldSince.set(input, now)
-            if (input.offset >= ((isOverdue(input) ? stable : ends)[at] ?? Infinity)) {
-              this.atEnd.set(input, now)
-              this.readAsOf.set(input, request.at)
+      this.world.after(
+        inputs.some((input) => isHeld(input) && input.head === undefined) ? CHECKED_MS : RETRY_MS,
+        () => {
+          this.guard(() => {
+            const now = this.world.now()
+            for (const [at, input] of inputs.entries()) {
+              this.ends.set(input, ends[at] ?? 0)
+              if (input.skipMarkers() >= (ends[at] ?? Infinity)) this.heldSince.delete(input)
+              else if (!this.heldSince.has(input)) this.heldSince.set(input, now)
+              if (input.offset >= ((isOverdue(input) ? stable : ends)[at] ?? Infinity)) {
+                this.atEnd.set(input, now)
+                this.readAsOf.set(input, request.at)
+              }
+              if (typeof ends[at] === 'number') this.noteEnd(input, { ...request, end: ends[at] })
             }
-            if (typeof ends[at] === 'number') this.noteEnd(input, { ...request, end: ends[at] })
-          }
-        })
-        this.isFetchingEnds = false
-        this.changed()
-      })
+          })
+          this.isFetchingEnds = false
+          this.changed()
+        },
+      )
     } catch (error) {
       this.isFetchingEnds = false
       if (!isRetriable(error)) this.failure = { error }

@@ -12,7 +12,9 @@ import { type Feed, type InputPosition, openFeed } from './input.ts'
 const WINDOW_BYTES = 32 << 20
 /** The approximate memory of a record without its key, value and headers. */
 const RECORD_BYTES = 100
-/** How long a new reader also keeps the batches that all its tasks have taken, for the tasks that are still starting. */
+/**
+ * How long a new reader also keeps the batches that all its tasks have taken, for the tasks that are still starting.
+ */
 const START_MS = 2_000
 
 export interface SharedReadersDeps {
@@ -81,7 +83,9 @@ export class SharedReaders {
   }
 
   /** Fetches the end offsets of partitions. The tasks ask at about the same time, and share the request. */
-  endOffsets(partitions: readonly { readonly topic: string; readonly partition: number }[]): Promise<readonly (number | null)[]> {
+  endOffsets(
+    partitions: readonly { readonly topic: string; readonly partition: number }[],
+  ): Promise<readonly (number | null)[]> {
     const id = partitions.map(({ topic, partition }) => `${topic} ${partition}`).join()
     const fetch = () => this.deps.client.admin.partitionOffsets(partitions, 'latest')
     return getOrInsert(this.endChecks, id, () => coalesce(fetch))()

@@ -1,5 +1,6 @@
-// Decides the placement of each topic when a worker starts. It follows from the topology and the partition counts alone.
-// Records are read only to prove that a new placement leaves existing state, and the progress of each task, valid.
+// Decides the placement of each topic when a worker starts. It follows from the topology and the partition counts
+// alone. Records are read only to prove that a new placement leaves existing state, and the progress of each task,
+// valid.
 import { isDeepStrictEqual } from 'node:util'
 import { type Logger, MillraceError } from '@millrace/base'
 import type { Client, NewOffset, TopicMetadata } from '@millrace/client'
@@ -29,7 +30,8 @@ import { countPartitions, knownCounts, type Plan, START_AGAIN } from './counts.t
 import { canonicalEncoding } from './key-encoder.ts'
 import { checkMergedTasks } from './merged-tasks.ts'
 import { keepingProgress, keepingState } from './proofs.ts'
-import { releasedFunctions, upgradePlacement } from './released.ts'
+import { upgradePlacement } from './released-formats.ts'
+import { releasedFunctions } from './released.ts'
 import { readTopicOffsets, type TopicOffsets } from './topic-offsets.ts'
 
 export interface PlanDeps {
@@ -65,9 +67,12 @@ async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
   // The count of a new repartition topic follows from the tasks of the inputs, so these come first.
   const groups = placedGroups(topology, stored).toSorted((a, b) => inputsOfGroup(b).length - inputsOfGroup(a).length)
   for (const group of groups) {
-    const counts = inputsOfGroup(group).length > 0 ? knownCounts(topology, sizes) : countPartitions(topology, { placements, sizes })
+    const counts =
+      inputsOfGroup(group).length > 0 ? knownCounts(topology, sizes) : countPartitions(topology, { placements, sizes })
     const changelogs = group.steps.flatMap(({ stores }) => stores.map((store) => changelogTopic(topology.name, store)))
-    const limit = Math.min(...[...topicsOf(group), ...changelogs].flatMap((own) => counts.get(own) ?? sizes.get(own) ?? []))
+    const limit = Math.min(
+      ...[...topicsOf(group), ...changelogs].flatMap((own) => counts.get(own) ?? sizes.get(own) ?? []),
+    )
     const members = placedSources(topology, group, limit).map((source) => ({
       ...source,
       before: upgradePlacement(topology, source, placementOf(stored, source.placedAs)),
@@ -165,7 +170,10 @@ async function choose(deps: PlanDeps, facts: Facts): Promise<KeyFunction | Millr
   )
   const names = formatList(topicsOf(group))
   if (candidates.length === 0)
-    return refusal(`${topology.name} joins ${names}, but not all of its inputs have the partitioner 'custom'.`, 'Declare it for all of them, or for none.')
+    return refusal(
+      `${topology.name} joins ${names}, but not all of its inputs have the partitioner 'custom'.`,
+      'Declare it for all of them, or for none.',
+    )
   const state = await keepingState(client, candidates, { application: topology.name, group, source, members })
   let left = state.candidates
   if (left.length === 0) return misplaced(topology.name, facts)

@@ -2,8 +2,11 @@ import { getOrInsert } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import type { InputPosition } from '../input/input.ts'
 import { readCommitMetadata, type TaskOffsets } from '../resume/offset-metadata.ts'
+import type { Progress } from '../resume/progress.ts'
 import type { World } from '../world.ts'
 import { positionOf, readTopicOffsets } from './topic-offsets.ts'
+
+type Committed = Pick<Progress, 'offsets' | 'topicIds'>
 
 /** How often a task without records of its own commits the progress of the others. */
 export function groupOffsetsMs({ commitMs }: { readonly commitMs: number }): number {
@@ -32,22 +35,29 @@ export class GroupOffsets {
     this.deps = deps
   }
 
-  /** Returns the position of a task with the offsets that its next commit can show for the group. */
-  advance(position: InputPosition, topicId: string): InputPosition {
-    const { merged, partition: own } = position
-    if (merged?.task?.placement === undefined) return position
-    const { task, starts } = merged
-    const { tasks } = this.known(topicId)
-    const all = Array.from({ length: merged.task.placement.partitions }, (_, at) => (at === own ? task : tasks.get(at)))
-    const lowest = (partition: number, shown: number): number =>
-      Math.min(...all.map((other) => positionOf(other, partition, { start: starts[partition], shown }) ?? shown))
-    const shown = new Map(Array.from(merged.shown, ([at, offset]) => [at, Math.max(offset, lowest(at, offset))]))
-    if (shown.entries().some(([at, offset]) => offset < (task.offsets[at] ?? 0))) this.read(position, topicId)
-    return { ...position, merged: { ...merged, shown } }
+  /** Returns the positions of a task with the offsets that its next commit can show for the group. */
+  advance(positions: readonly InputPosition[], { offsets: last, topicIds }: Committed): InputPosition[] {
+    return positions.map((position, index) => {
+      const { merged, topic, partition: own } = position
+      if (merged?.task?.placement === undefined) return position
+      const { task, starts } = merged
+      const topicId = topicIds[topic] ?? ''
+      const { tasks } = this.known(topicId)
+      const all = Array.from({ length: merged.task.placement.partitions }, (_, at) =>
+        at === own ? task : tasks.get(at),
+      )
+      const lowest = (partition: number, shown: number): number =>
+        Math.min(...all.map((other) => positionOf(other, partition, { start: starts[partition], shown }) ?? shown))
+      const before = (last[index]?.merged ?? merged).shown
+      const shown = new Map(Array.from(before, ([at, offset]) => [at, Math.max(offset, lowest(at, offset))]))
+      if (shown.entries().some(([at, offset]) => offset < (task.offsets[at] ?? 0))) this.read(position, topicId)
+      return { ...position, merged: { ...merged, shown } }
+    })
   }
 
-  committed({ partition, merged }: InputPosition, topicId: string): void {
-    if (merged?.task !== undefined) this.note(topicId, partition, merged.task)
+  committed({ offsets, topicIds }: Committed): void {
+    for (const { topic, partition, merged } of offsets)
+      if (merged?.task !== undefined) this.note(topicIds[topic] ?? '', partition, merged.task)
   }
 
   /**
@@ -76,7 +86,9 @@ export class GroupOffsets {
   private note(topicId: string, task: number, next: TaskOffsets): void {
     const { tasks } = this.known(topicId)
     const last = tasks.get(task)
-    const isOlder = next.offsets.some((offset, at) => next.rewinds[at] === last?.rewinds[at] && offset < (last?.offsets[at] ?? 0))
+    const isOlder = next.offsets.some(
+      (offset, at) => next.rewinds[at] === last?.rewinds[at] && offset < (last?.offsets[at] ?? 0),
+    )
     if (!isOlder) tasks.set(task, next)
   }
 
@@ -86,7 +98,11 @@ export class GroupOffsets {
     if (world.now() - known.readAt < intervalMs) return
     known.readAt = Infinity
     const size = merged?.starts.length ?? 0
-    void readTopicOffsets(client, application, { topic, size, isCurrent: (own) => readCommitMetadata(own).id === topicId })
+    void readTopicOffsets(client, application, {
+      topic,
+      size,
+      isCurrent: (own) => readCommitMetadata(own).id === topicId,
+    })
       .then((offsets) => {
         for (let at = 0; at < size; at++) {
           const { task } = offsets.of(at)

@@ -11,7 +11,8 @@ export type Keyed = Pick<ConsumedRecord, 'topic' | 'key'> & Partial<Pick<Consume
 
 /** Returns the partition of a key. The application itself writes topics with `custom` by the client's default. */
 export function partitionBy(partitioner: Partitioner, key: Uint8Array, partitions: number): number {
-  if (partitioner !== 'fnv1a') return partitionOfKey(key, partitions, partitioner === 'custom' ? 'murmur2' : partitioner)
+  if (partitioner !== 'fnv1a')
+    return partitionOfKey(key, partitions, partitioner === 'custom' ? 'murmur2' : partitioner)
   // This is the default partitioner of Sarama, which takes the absolute value of the signed hash.
   let hash = 0x811c9dc5 | 0
   for (const byte of key) hash = Math.imul(hash ^ byte, 0x01000193)

@@ -88,7 +88,9 @@ export class Placements {
     const counts = countPartitions(topology, { placements, sizes })
     this.plan = { placements, sizes }
     const { topics, repartitions } = this.lineage
-    this.watched = topics.filter((topic) => !repartitions.has(topic) && (this.of(topic) || this.lineage.fedBy([topic]).length > 0))
+    this.watched = topics.filter(
+      (topic) => !repartitions.has(topic) && (this.of(topic) || this.lineage.fedBy([topic]).length > 0),
+    )
     this.revision++
     this.encoders.clear()
     this.routes.clear()
@@ -148,7 +150,9 @@ export class Placements {
       throw new MillraceError(
         'CONFIG_INVALID',
         `The key at offset ${stray.offset} of topic ${topic} partition ${stray.partition} is not where the declared partitioner ${partitioner} puts it. A JSON key must have no spaces, and its fields must be sorted.`,
-        { fix: `Remove the option partitioner from ${topic}: the tasks then read all partitions, and keep their state.` },
+        {
+          fix: `Remove the option partitioner from ${topic}: the tasks then read all partitions, and keep their state.`,
+        },
       )
     }
   }

@@ -1,5 +1,5 @@
-// A topic gets another `KeyFunction` only if that moves nothing: neither a stored key, nor a record that some tasks have
-// passed and others have not. Both proofs read everything that they depend on.
+// A topic gets another `KeyFunction` only if that moves nothing: neither a stored key, nor a record that some tasks
+// have passed and others have not. Both proofs read everything that they depend on.
 import type { Client, ConsumedRecord } from '@millrace/client'
 import type { SourceNode } from '../../graph/node.ts'
 import type { KeyFunction, KeyGroup, Placement } from '../../graph/placement.ts'
@@ -47,7 +47,11 @@ export async function keepingState(
 }
 
 /** Reads the changelogs of a group's steps from beginning to end. */
-export async function* readStoredKeys(client: Client, application: string, { steps }: KeyGroup): AsyncGenerator<StoredKey[]> {
+export async function* readStoredKeys(
+  client: Client,
+  application: string,
+  { steps }: KeyGroup,
+): AsyncGenerator<StoredKey[]> {
   for (const { type, stores } of steps)
     for (const store of stores) {
       const [topic, { keys, writeOrder }] = [changelogTopic(application, store), store]
@@ -65,11 +69,18 @@ export async function* readStoredKeys(client: Client, application: string, { ste
 export async function keepingProgress(
   client: Client,
   given: readonly KeyFunction[],
-  { input, before, offsets }: { readonly input: SourceNode; readonly before: KeyFunction; readonly offsets: TopicOffsets },
+  {
+    input,
+    before,
+    offsets,
+  }: { readonly input: SourceNode; readonly before: KeyFunction; readonly offsets: TopicOffsets },
 ): Promise<KeyFunction[]> {
   let left = await withEncoders(input, given)
   // The function that has decoded the keys so far may have had another format, so its tasks cannot be computed.
-  const [former] = await withEncoders(input, typeof before.encoding === 'number' || before.encoding === 'decoded' ? [] : [before])
+  const [former] = await withEncoders(
+    input,
+    typeof before.encoding === 'number' || before.encoding === 'decoded' ? [] : [before],
+  )
   for (const { partition, from, to } of offsets.spans(before.partitions)) {
     const { earliest } = await client.admin.offsets(input.topic, partition)
     const assign = [{ topic: input.topic, partition, from: { offset: Math.max(from, earliest) } }]
@@ -77,7 +88,8 @@ export async function keepingProgress(
       const records = batch.filter(({ offset }) => offset < to)
       if (records.length === 0) break
       const tasks = former && (await findTasks(former.encoder, before, records))
-      if (tasks === undefined || (input.partitioner !== undefined && tasks.some((task) => task !== partition))) return []
+      if (tasks === undefined || (input.partitioner !== undefined && tasks.some((task) => task !== partition)))
+        return []
       const found = await Promise.all(left.map(({ encoder, candidate }) => findTasks(encoder, candidate, records)))
       left = left.filter((_, at) => found[at]?.join() === tasks.join())
     }
@@ -89,5 +101,7 @@ function withEncoders(
   source: SourceNode,
   candidates: readonly KeyFunction[],
 ): Promise<{ readonly candidate: KeyFunction; readonly encoder: KeyEncoder }[]> {
-  return Promise.all(candidates.map(async (candidate) => ({ candidate, encoder: await KeyEncoder.load(source, candidate) })))
+  return Promise.all(
+    candidates.map(async (candidate) => ({ candidate, encoder: await KeyEncoder.load(source, candidate) })),
+  )
 }

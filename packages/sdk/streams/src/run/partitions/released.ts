@@ -1,59 +1,14 @@
 // Migrates the state of releases before 0.5. They kept a key's state in the task of the partition that its producer had
 // chosen, and 0.4 recorded a guess at the producers' partitioner. The state stays where it is. The migration lists the
 // functions of a decoded key that could have put it there, and `keepingState` proves one by reading all of the state.
-import type { Client, ConsumedRecord, NewOffset } from '@millrace/client'
+import type { Client, ConsumedRecord } from '@millrace/client'
 import { isEnvironmentError } from '../../errors.ts'
 import { HASHES, type SourceNode } from '../../graph/node.ts'
 import { hashingSink, type KeyFunction, type KeyGroup, type Placement } from '../../graph/placement.ts'
 import { changelogTopic, type Topology } from '../../graph/topology.ts'
-import { type CommitMetadata, readCommitMetadata, withMetadata } from '../resume/offset-metadata.ts'
 import type { PartitionCounts } from './counts.ts'
 import { canonicalEncoding, decodeKeys, findTasks, KeyEncoder } from './key-encoder.ts'
 import { readStoredKeys } from './proofs.ts'
-
-/** A placement as 0.4 stored it. */
-type Released = Omit<Partial<Placement>, 'partitioner'> & {
-  readonly partitions: number
-  readonly partitioner?: Placement['partitioner'] | 'unknown'
-  readonly isScattered?: boolean
-  readonly isProvisional?: boolean
-}
-
-/** Applies a proposal of 0.4, in which the first partitioner stays, and so does the mark of a scattered topic. */
-export function withReleasedProposal(first: Released | undefined, proposed: Released): Placement {
-  if (first === undefined || first.isProvisional === true) return proposed as Placement
-  const isOpen = first.partitioner === undefined && first.partitions === proposed.partitions && !proposed.isProvisional
-  const isScattered = first.isScattered === true || proposed.isScattered === true
-  return { ...(isOpen ? proposed : first), isScattered } as Placement
-}
-
-/** Returns what is known about the tasks of a topic's keys, in the present form. */
-export function upgradePlacement(topology: Topology, source: SourceNode, stored: Released | undefined): Placement | undefined {
-  if (stored?.generation !== undefined) return stored as Placement
-  if (stored?.partitioner === undefined) return undefined
-  const { partitions, partitioner, encoding, fields, isScattered } = stored
-  const isDeclared = isScattered !== true || partitioner === 'unknown'
-  if (partitioner === 'unknown') return { partitions, partitioner: 'custom', isDeclared }
-  if (encoding !== undefined)
-    return { partitions, partitioner, encoding: encoding === 'json' ? 'decoded' : encoding, ...(fields ? { fields } : {}), isDeclared }
-  const isSorted = partitioner === 'murmur2' && hashingSink(topology, source.topic)?.partitionKey !== undefined
-  return { partitions, partitioner, ...(isSorted && canonicalEncoding(source.key)), isDeclared }
-}
-
-/**
- * Converts a commit of 0.4 for a scattered topic, which showed the offset of one task. Its `fork` was where the tasks
- * without offsets begin, so no task is behind it.
- */
-export function upgradeCommit<C extends NewOffset>(commit: C): C {
-  const { fork, scattered } = readCommitMetadata(commit) as CommitMetadata & {
-    readonly fork?: readonly [offset: number, resets: number]
-    readonly scattered?: { readonly offsets: readonly number[] }
-  }
-  if (fork === undefined) return commit
-  const task = scattered && { offsets: scattered.offsets, rewinds: scattered.offsets.map(() => 0) }
-  const changes = { offset: fork[0], start: [fork[0], 0] as const, task, fork: undefined, scattered: undefined }
-  return withMetadata(commit, changes)
-}
 
 export interface ReleasedFacts {
   readonly topology: Topology
@@ -95,7 +50,11 @@ export async function releasedFunctions(client: Client, facts: ReleasedFacts): P
 const FIRST_RECORDS = 50
 
 /** Stored keys have lost their field order and their schema, so only records show which are possible. */
-async function readFirstRecords(client: Client, { sources }: KeyGroup, sizes: PartitionCounts): Promise<ConsumedRecord[]> {
+async function readFirstRecords(
+  client: Client,
+  { sources }: KeyGroup,
+  sizes: PartitionCounts,
+): Promise<ConsumedRecord[]> {
   const found: ConsumedRecord[] = []
   for (const { topic } of sources)
     for (let partition = 0; partition < (sizes.get(topic) ?? 0); partition++) {
@@ -108,7 +67,11 @@ async function readFirstRecords(client: Client, { sources }: KeyGroup, sizes: Pa
 
 type Encoding = Omit<KeyFunction, 'partitions' | 'partitioner'>
 
-async function findEncodings(client: Client, facts: ReleasedFacts, records: readonly ConsumedRecord[]): Promise<Encoding[]> {
+async function findEncodings(
+  client: Client,
+  facts: ReleasedFacts,
+  records: readonly ConsumedRecord[],
+): Promise<Encoding[]> {
   const [{ key: format, role }] = facts.group.sources as [SourceNode]
   const canonical = canonicalEncoding(format)
   const keys = [...(await findStoredKey(client, facts)), ...(await decodeKeys(format, records))]
@@ -117,8 +80,14 @@ async function findEncodings(client: Client, facts: ReleasedFacts, records: read
   )
   const spellings: Encoding[] =
     canonical.encoding === 'json'
-      ? [{}, { isSpaced: true, isAscii: true }, { isSpaced: true }, { isAscii: true }].map((own) => ({ ...canonical, ...own }))
-      : [...Array.from(new Set([...ids, ...(await findSinkIds(facts, keys[0]))]), (encoding) => ({ encoding })), canonical]
+      ? [{}, { isSpaced: true, isAscii: true }, { isSpaced: true }, { isAscii: true }].map((own) => ({
+          ...canonical,
+          ...own,
+        }))
+      : [
+          ...Array.from(new Set([...ids, ...(await findSinkIds(facts, keys[0]))]), (encoding) => ({ encoding })),
+          canonical,
+        ]
   const orders: unknown[] = []
   for (const order of keys.map(withoutValues))
     if (order !== null && !orders.some((other) => JSON.stringify(other) === JSON.stringify(order))) orders.push(order)

@@ -1,6 +1,6 @@
 // Decides where a task resumes in its merged inputs. An offset that no merging task has committed can still change: it
-// is missing, an operator has set it, or a task of another version reads that partition alone. The task that commits for
-// the partition therefore *claims* it first, and no task processes a record until all partitions are claimed.
+// is missing, an operator has set it, or a task of another version reads that partition alone. The task that commits
+// for the partition therefore *claims* it first, and no task processes a record until all partitions are claimed.
 import { MillraceError } from '@millrace/base'
 import type { Client, NewOffset } from '@millrace/client'
 import { sleep } from '@millrace/client/internal'
@@ -19,7 +19,7 @@ import {
 } from '../resume/resume.ts'
 import type { World } from '../world.ts'
 import type { Placements } from './placements.ts'
-import { upgradeCommit } from './released.ts'
+import { upgradeCommit } from './released-formats.ts'
 import { type PartitionOffsets, positionOf, readTopicOffsets, type TopicOffsets } from './topic-offsets.ts'
 
 const CLAIMS_POLL_MS = 50
@@ -38,7 +38,11 @@ export interface MergedResumption extends Resumption {
 }
 
 /** Like `decideResumption`, for a task whose inputs can be merged. */
-export async function resumeMerged(client: Client, placements: Placements, given: ResumeFacts): Promise<MergedResumption> {
+export async function resumeMerged(
+  client: Client,
+  placements: Placements,
+  given: ResumeFacts,
+): Promise<MergedResumption> {
   const inputs: MergedInput[] = []
   for (const [topic, { partitionCount: size }] of given.logs) {
     const placement = placements.of(topic)
@@ -60,9 +64,13 @@ export async function resumeMerged(client: Client, placements: Placements, given
 }
 
 function shrunk(topic: string, { partitions }: Placement): MillraceError {
-  return new MillraceError('REQUEST_REFUSED', `The topic ${topic} was recreated with fewer partitions than it has tasks.`, {
-    fix: `Give it ${partitions} partitions, or restart all workers.`,
-  })
+  return new MillraceError(
+    'REQUEST_REFUSED',
+    `The topic ${topic} was recreated with fewer partitions than it has tasks.`,
+    {
+      fix: `Give it ${partitions} partitions, or restart all workers.`,
+    },
+  )
 }
 
 /** Decides what a lost or changed offset means for the state. Throws if a step would count records twice. */
@@ -94,7 +102,10 @@ function withOwnOffset(facts: ResumeFacts, { topic, partitions }: MergedInput): 
   }
   const isOwn = (commit: NewOffset): boolean => commit.topic === topic && commit.partition === partition
   const commit = facts.committed.find(isOwn)
-  const view = commit === undefined || wasSetManually(commit) ? { topic, partition, offset } : withMetadata(asOwn(commit), { offset })
+  const view =
+    commit === undefined || wasSetManually(commit)
+      ? { topic, partition, offset }
+      : withMetadata(asOwn(commit), { offset })
   return {
     ...facts,
     committed: [...facts.committed.filter((other) => !isOwn(other)), view],
@@ -125,7 +136,9 @@ async function withAllOffsets(
     const first = last !== undefined && partition >= placement.partitions ? 0 : earliest
     const wanted = positionOf(task, partition, own) ?? (isRecreated && facts.onOutOfRange === 'latest' ? latest : first)
     const { offset, warning } =
-      partition === facts.partition ? { offset: position.offset } : withinLog({ ...facts, partition }, { topic, earliest, latest }, wanted, false)
+      partition === facts.partition
+        ? { offset: position.offset }
+        : withinLog({ ...facts, partition }, { topic, earliest, latest }, wanted, false)
     if (warning !== undefined) warnings.push(warning)
     const isNew = own.start === undefined || (partition === facts.partition && task === undefined && !own.isClaimed)
     const start: Start = isNew ? [offset, own.start?.[1] ?? 0] : (own.start as Start)
@@ -135,9 +148,13 @@ async function withAllOffsets(
   const starts = found.map(({ start }) => start)
   const offsets = found.map(({ offset }) => offset)
   const merged = {
-    task: isReady ? { offsets, rewinds: starts.map(([, rewinds]) => rewinds), placement: keyFunctionOf(placement) } : task,
+    task: isReady
+      ? { offsets, rewinds: starts.map(([, rewinds]) => rewinds), placement: keyFunctionOf(placement) }
+      : task,
     starts,
-    shown: new Map(found.flatMap(({ shown }, at) => (at % placement.partitions === facts.partition ? [[at, shown]] : []))),
+    shown: new Map(
+      found.flatMap(({ shown }, at) => (at % placement.partitions === facts.partition ? [[at, shown]] : [])),
+    ),
   }
   // The stored watermark would make the replayed records late.
   const isRewound = offsets.some((offset, at) => offset < (task?.offsets[at] ?? 0))
@@ -151,9 +168,13 @@ async function withAllOffsets(
 }
 
 function lostOffsets({ topology }: ResumeFacts, topic: string): MillraceError {
-  return new MillraceError('CONFIG_INVALID', `${topology.name}-topology-offsets has lost the offsets of the task in ${topic}.`, {
-    fix: 'Set the offsets of the group in all partitions of that input to where the application should resume.',
-  })
+  return new MillraceError(
+    'CONFIG_INVALID',
+    `${topology.name}-topology-offsets has lost the offsets of the task in ${topic}.`,
+    {
+      fix: 'Set the offsets of the group in all partitions of that input to where the application should resume.',
+    },
+  )
 }
 
 /** Resolves when the partitions are claimed, or when the signal is aborted. */
@@ -165,11 +186,19 @@ export async function awaitClaims(
   const deadline = world.now() + CLAIMS_TIMEOUT_MS
   for (let pauseMs = CLAIMS_POLL_MS; !signal.aborted; pauseMs = Math.min(2 * pauseMs, 1_000)) {
     const commits = await client.admin.groups.offsets(application)
-    const claimed = commits.filter((commit) => !wasSetManually(commit) && readCommitMetadata(upgradeCommit(commit)).start)
-    const left = unclaimed.find((own) => !claimed.some(({ topic, partition }) => topic === own.topic && partition === own.partition))
+    const claimed = commits.filter(
+      (commit) => !wasSetManually(commit) && readCommitMetadata(upgradeCommit(commit)).start,
+    )
+    const left = unclaimed.find(
+      (own) => !claimed.some(({ topic, partition }) => topic === own.topic && partition === own.partition),
+    )
     if (left === undefined) return
     if (world.now() >= deadline)
-      throw new MillraceError('REQUEST_REFUSED', `The task waits until the task for partition ${left.partition} of ${left.topic} has started.`, { retriable: true })
+      throw new MillraceError(
+        'REQUEST_REFUSED',
+        `The task waits until the task for partition ${left.partition} of ${left.topic} has started.`,
+        { retriable: true },
+      )
     await sleep(world, pauseMs, signal)
   }
 }

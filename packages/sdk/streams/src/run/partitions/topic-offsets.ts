@@ -5,7 +5,7 @@ import type { KeyFunction } from '../../graph/placement.ts'
 import { readCommitMetadata, type Start, type TaskOffsets, wasSetManually } from '../resume/offset-metadata.ts'
 import { type ProcessedOffset, processedTopic, readBackups } from '../resume/processed-offsets.ts'
 import { findTopics } from '../topics.ts'
-import { upgradeCommit } from './released.ts'
+import { upgradeCommit } from './released-formats.ts'
 
 /** What is recorded about one partition. */
 export interface PartitionOffsets {
@@ -75,7 +75,8 @@ function describePartition(commit: NewOffset | undefined, backup: ProcessedOffse
   const { task, start: known } = last ? readCommitMetadata(last) : {}
   const shown = manual ?? (own ?? last)?.offset
   const rewinds = (known?.[1] ?? 0) + Number(manual !== undefined && manual < (last?.offset ?? 0))
-  const start = manual === undefined && known !== undefined ? known : shown === undefined ? undefined : ([shown, rewinds] as const)
+  const start =
+    manual === undefined && known !== undefined ? known : shown === undefined ? undefined : ([shown, rewinds] as const)
   return { last, task, manual, isClaimed: own !== undefined && known !== undefined, start, shown }
 }
 
@@ -89,12 +90,17 @@ function isAbridged(commit: NewOffset): boolean {
 export async function readTopicOffsets(
   client: Client,
   application: string,
-  { topic, size, isCurrent = () => true }: { readonly topic: string; readonly size: number; readonly isCurrent?: (commit: NewOffset) => boolean },
+  {
+    topic,
+    size,
+    isCurrent = () => true,
+  }: { readonly topic: string; readonly size: number; readonly isCurrent?: (commit: NewOffset) => boolean },
 ): Promise<TopicOffsets> {
   const isOwn = (commit: NewOffset): boolean => commit.topic === topic && isCurrent(commit)
   const read = async (): Promise<NewOffset[]> => (await client.admin.groups.offsets(application)).filter(isOwn)
   const commits = await read()
-  const isComplete = commits.length >= size && commits.every((own) => !wasSetManually(own) && !isAbridged(upgradeCommit(own)))
+  const isComplete =
+    commits.length >= size && commits.every((own) => !wasSetManually(own) && !isAbridged(upgradeCommit(own)))
   if (isComplete || (await findTopics(client, [processedTopic(application).name])).length === 0)
     return new TopicOffsets(commits, [])
   const backups = (await readBackups(client, application)).filter(isOwn)

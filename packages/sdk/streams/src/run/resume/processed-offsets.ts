@@ -46,7 +46,9 @@ export async function readProcessed(client: Client, task: TaskScope): Promise<Ma
   for await (const { key } of client.consumer({ assign, until: 'end', committedOnly: false }))
     if (isOwn(key))
       throw new MillraceError('REQUEST_REFUSED', hidden, { retriable: true, fix: 'The task retries automatically.' })
-  const own = (await readBackups(client, task.topology.name)).filter((last) => keys.includes(`${last.topic}-${last.partition}`))
+  const own = (await readBackups(client, task.topology.name)).filter((last) =>
+    keys.includes(`${last.topic}-${last.partition}`),
+  )
   return new Map(own.map((last) => [last.topic, last]))
 }
 

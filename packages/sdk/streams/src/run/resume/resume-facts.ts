@@ -39,8 +39,7 @@ export async function readResumeFacts(client: Client, task: Known): Promise<Resu
   const hasOtherId = (commit: NewOffset): boolean =>
     ![undefined, ids.get(commit.topic)].includes(readCommitMetadata(commit).id)
   const isUncertain = fed.length > 0 && (own.length < inputs.length || own.some(wasSetManually) || own.some(hasOtherId))
-  const processed =
-    isUncertain ? await readProcessed(client, task) : new Map<string, ProcessedOffset>()
+  const processed = isUncertain ? await readProcessed(client, task) : new Map<string, ProcessedOffset>()
   const origins = new Map<string, TopicOrigin | null>()
   if ([...own, ...processed.values()].some(hasOtherId) && (await readOrigin(client, stored)))
     for (const topic of ids.keys()) origins.set(topic, await readOrigin(client, topic))

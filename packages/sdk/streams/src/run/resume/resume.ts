@@ -266,7 +266,10 @@ function recallCommit(facts: ResumeFacts, start: Input & { readonly offset: numb
 /** Throws if a step would count records twice, or take them for late, when a partition is resumed at `offset`. */
 export function checkRewind(
   facts: ResumeFacts,
-  { offset, bounds }: { readonly offset: number; readonly bounds: readonly (ProcessedOffset & { readonly version: number })[] },
+  {
+    offset,
+    bounds,
+  }: { readonly offset: number; readonly bounds: readonly (ProcessedOffset & { readonly version: number })[] },
 ): void {
   const passed = bounds.filter((bound) => offset < bound.offset).toSorted((a, b) => b.offset - a.offset)
   for (const bound of passed) {

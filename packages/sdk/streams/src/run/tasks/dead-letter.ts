@@ -38,10 +38,14 @@ export function deadLetter(
   const { step, message, input } = error
   const { key, value, headers: own, timestamp: time } = input ?? buildContent(error, now)
   const headers = sentBackWith ?? own
-  const refusal = sentBackWith === null && input !== null ? { missing: 'the way back, because the record has had some of its effects' } : {}
+  const refusal =
+    sentBackWith === null && input !== null
+      ? { missing: 'the way back, because the record has had some of its effects' }
+      : {}
   const hasTime = timeRefusal(limits, time, now) === null
   const timestamp = hasTime ? toTimestamp(time) : now
-  const position = input === null ? { ...origin } : { topic: input.topic, partition: input.partition, offset: input.offset }
+  const position =
+    input === null ? { ...origin } : { topic: input.topic, partition: input.partition, offset: input.offset }
   const details = (text: string): RecordHeader[] =>
     buildHeaders({ step, error: text, ...position, ...(hasTime ? {} : { timestamp: time }) })
   // A compacted topic rejects records without a key. Build a fallback key from the record's topic, partition and
@@ -49,7 +53,12 @@ export function deadLetter(
   const ownKey = limits.isCompacted
     ? Buffer.from(Object.values(input === null ? [step, time] : position).join('-'))
     : null
-  const whole = { key: key ?? ownKey, value, timestamp, headers: [...headers, ...details(message), ...buildHeaders(refusal)] }
+  const whole = {
+    key: key ?? ownKey,
+    value,
+    timestamp,
+    headers: [...headers, ...details(message), ...buildHeaders(refusal)],
+  }
   const problem = rejectionReason(limits, whole, now)
   if (problem === null) return { record: whole, isChanged: !hasTime || whole.key !== key }
   const missing = buildHeaders({ missing: `the record ${problem}` })
@@ -58,6 +67,10 @@ export function deadLetter(
       ...whole,
       headers: [...headers, ...details(message.slice(0, maxLength)), ...buildHeaders(refusal)],
     })),
+    // The rows for the steps that failed can be what does not fit.
+    ...(headers.length > own.length
+      ? [{ ...whole, headers: [...own, ...details(message.slice(0, 200)), ...missing] }]
+      : []),
     ...MESSAGE_LENGTHS.map((maxLength) => ({
       key: ownKey,
       value: null,

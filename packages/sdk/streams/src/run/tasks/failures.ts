@@ -1,8 +1,14 @@
-import { getOrInsert, MillraceError, isRetriable } from '@millrace/base'
-import { type ConsumedRecord, isAccessError } from '@millrace/client'
+import { MillraceError, isRetriable } from '@millrace/base'
+import { type ConsumedRecord, isAccessError, type RecordHeader } from '@millrace/client'
 import { lateTopic, type SubTopology, type Topology } from '../../graph/topology.ts'
 import { orNothing } from '../../steps/tables.ts'
-import { planRedelivery, redeliveryHeader, withoutRedelivery } from '../../task/redelivery-plan.ts'
+import {
+  planRedelivery,
+  type Redelivery,
+  redeliveryHeader,
+  Undeliverable,
+  withoutRedelivery,
+} from '../../task/redelivery-plan.ts'
 import type { StepError } from '../../task/step-error.ts'
 import type { OutputRecord } from '../../task/task-options.ts'
 import { RefusedError } from '../../task/topic-limits.ts'
@@ -23,16 +29,22 @@ export interface FailureDeps {
 
 type WayBack = Pick<DeadLetterTopic, 'sentBackWith' | 'origin'>
 
+/** A dead letter takes further failures of its record until their headers are longer than this and than the record. */
+const HEADER_BYTES = 16_384
+
 /** Applies `onError` to the errors of records, windows and timers. */
 export class Failures {
   private readonly deps: FailureDeps
   /** Whether a record was dropped or changed since the last commit because of the limits of a topic. */
   private dependsOnLimits = false
-  /**
-   * For each input record, how often it has failed, and whether it has a dead letter that is sent back as it is. It must
-   * get only one of these, or a redrive would process the record several times.
-   */
-  private readonly failed = new WeakMap<ConsumedRecord, { count: number; isWhole: boolean }>()
+  /** The records with a dead letter that is sent back as it is. A second one would process the record twice. */
+  private readonly whole = new WeakSet<ConsumedRecord>()
+  /** How often each record has failed in a step that its dead letter names. */
+  private readonly counts = new WeakMap<ConsumedRecord, number>()
+  /** The last dead letter, which collects the steps at which its record continues. */
+  private open:
+    | { readonly error: StepError; readonly topic: string; readonly headers: RecordHeader[]; room: number }
+    | undefined
   private readonly lateSteps = new Set<string>()
 
   constructor(deps: FailureDeps) {
@@ -54,24 +66,39 @@ export class Failures {
     log.warn({ error }, onError === 'skip' ? 'record skipped' : 'record sent to the dead letter topic')
     if (cause instanceof RefusedError) this.dependsOnLimits = true
     if (onError === 'skip') return
-    const failed = input === null ? { count: 0, isWhole: false } : getOrInsert(this.failed, input, () => ({ count: 0, isWhole: false }))
+    const topic = onError.deadLetter
+    // A record that was sent back, and has not reached its steps, still has the same way to go.
+    if (cause instanceof Undeliverable) return this.write(topic, error, {})
     const plan = planRedelivery(this.deps.topology, subTopology, error)
-    if (failed.isWhole && plan === 'as it is') return
-    failed.isWhole ||= plan === 'as it is'
-    this.write(onError.deadLetter, error, this.describeWayBack(error, plan === null || plan === 'as it is' ? plan : { ...plan, failure: ++failed.count }))
+    if (plan !== 'as it is') return this.redeliver(topic, error, plan)
+    if (input === null || this.whole.has(input)) return
+    this.whole.add(input)
+    this.write(topic, error, { sentBackWith: withoutRedelivery(input.headers) })
   }
 
-  private describeWayBack({ step, input }: StepError, plan: ReturnType<typeof planRedelivery>): WayBack {
-    const { subTopology, partition } = this.deps
-    const own = withoutRedelivery(input?.headers ?? [])
-    // A record that was sent back, and has not reached its step, still has the same way to go.
-    const isUndelivered = own.length < (input?.headers.length ?? 0) && subTopology.sources.some(({ name }) => name === step)
-    if (isUndelivered) return {}
-    if (plan === 'as it is') return { sentBackWith: own }
-    const header = plan && orNothing(() => redeliveryHeader(plan)).value
-    const internal = subTopology.sources.find(({ role }) => role === 'repartition')
-    if (header === null || (input === null && internal === undefined)) return { sentBackWith: null }
-    return { sentBackWith: [...own, header], origin: internal && { topic: internal.topic, partition } }
+  private redeliver(topic: string, error: StepError, plan: Redelivery | null): void {
+    const { input } = error
+    const failure = (input ? (this.counts.get(input) ?? 0) : 0) + 1
+    const header = plan && orNothing(() => redeliveryHeader({ ...plan, failure })).value
+    if (header === null) return this.write(topic, error, { sentBackWith: null })
+    if (input === null) {
+      const internal = this.deps.subTopology.sources.find(({ role }) => role === 'repartition')
+      const origin = internal && { topic: internal.topic, partition: this.deps.partition }
+      return this.write(topic, error, { sentBackWith: origin ? [header] : null, origin })
+    }
+    this.counts.set(input, failure)
+    if (this.open?.error.input !== input || this.open.room <= 0) this.flush()
+    const room = Math.max(HEADER_BYTES, input.value?.length ?? 0)
+    this.open ??= { error, topic, headers: [...withoutRedelivery(input.headers)], room }
+    this.open.headers.push(header)
+    this.open.room -= header.value?.length ?? 0
+  }
+
+  /** Writes the dead letter that is still collecting failures. */
+  flush(): void {
+    const { open } = this
+    this.open = undefined
+    if (open !== undefined) this.write(open.topic, open.error, { sentBackWith: open.headers })
   }
 
   /** Keeps a late record, in the form of a dead letter. */
@@ -87,7 +114,13 @@ export class Failures {
 
   private write(topic: string, error: StepError, wayBack: WayBack): void {
     const { world, written, send } = this.deps
-    const { record, isChanged } = deadLetter(error, { topic, limits: written.limits(topic), now: world.wallMs(), ...wayBack })
+    this.flush()
+    const { record, isChanged } = deadLetter(error, {
+      topic,
+      limits: written.limits(topic),
+      now: world.wallMs(),
+      ...wayBack,
+    })
     if (isChanged) this.dependsOnLimits = true
     send({ ...record, topic })
   }
@@ -97,6 +130,7 @@ export class Failures {
    * rejects if they have changed. The task then reprocesses the records, which the topic may now accept.
    */
   async confirm(): Promise<void> {
+    this.flush()
     if (!this.dependsOnLimits) return
     this.dependsOnLimits = false
     if (await this.deps.written.read())

@@ -7,6 +7,7 @@ import type { GracePeriodHistory, OutputRecord, TaskHost, TaskOptions } from '..
 import { Task } from '../../task/task.ts'
 import { CommitRecords } from '../commit/commit-records.ts'
 import { CommitWait } from '../commit/commit-wait.ts'
+import { Purge } from '../commit/purge.ts'
 import { Failures } from './failures.ts'
 import { eachPartition, type InputPosition } from '../input/input.ts'
 import { Inputs, type InputsDeps } from '../input/inputs.ts'
@@ -88,7 +89,6 @@ const REPARTITION_POLL_MS = 200
 const MIN_PAUSE_MS = 5
 /** How often the clock advances while a commit waits for asynchronous steps. */
 const CLOCK_MS = 50
-const PURGE_MS = 20_000
 
 /**
  * The main loop of a task, which processes records and commits periodically. After an error, the loop is discarded, and
@@ -102,6 +102,7 @@ export class TaskLoop implements Disposable {
   private readonly written: WrittenTopics
   private readonly markers: MarkerWriter
   private readonly failures: Failures
+  private readonly purge: Purge
   private readonly commitRecords: CommitRecords
   private readonly prepare: ReturnType<typeof preparation>
   private readonly changelogEnds: ReturnType<typeof changelogEnds>
@@ -121,11 +122,6 @@ export class TaskLoop implements Disposable {
    */
   private isSettling = false
   private committedAt: number
-  /**
-   * When the repartition topics were last purged. The initial value makes the first commit trigger a purge, because a
-   * worker that restarts often would otherwise never purge them.
-   */
-  private purgedAt = -Infinity
 
   private constructor(deps: LoopDeps, sampleKeys: ReadonlyMap<string, unknown>) {
     const { topology, subTopology, partition, progress, idleMs, settings } = deps
@@ -135,6 +131,7 @@ export class TaskLoop implements Disposable {
     const written = (this.written = deps.written ?? new WrittenTopics(deps, [], settings.log))
     this.markers = new MarkerWriter(deps.world, deps.counts, written)
     this.failures = new Failures({ ...deps, written, send: (record) => this.send(record) })
+    this.purge = new Purge(deps)
     this.commitRecords = new CommitRecords(deps, written)
     this.changelogEnds = changelogEnds(deps, progress)
     this.prepare = preparation(subTopology.sources)
@@ -365,8 +362,9 @@ export class TaskLoop implements Disposable {
     await this.failures.confirm()
     this.isSettling = false
     const { changes, times, adopting } = task.commit()
+    this.failures.flush()
     for (const { topic, marker } of task.takeMarkers()) this.markers.add(this.records, topic, marker)
-    const offsets = this.offsetsToShow()
+    const offsets = deps.shared?.offsets.advance(this.inputs.offsets, this.progress) ?? this.inputs.offsets
     const position = positionText(offsets, adopting)
     this.committedAt = this.deps.world.now()
     this.hasProcessed = false
@@ -391,7 +389,7 @@ export class TaskLoop implements Disposable {
       changes: this.commitRecords.ofChanges(changes, this.wallClock),
       offsets: offsetsToCommit(deps.subTopology, progress, completeAt),
     })
-    for (const own of offsets) deps.shared?.offsets.committed(own, progress.topicIds[own.topic] ?? '')
+    deps.shared?.offsets.committed(progress)
     this.progress = { ...this.progress, offsets }
     const byTopic = Object.fromEntries(offsets.map(({ topic, offset }) => [topic, offset]))
     const changelogs = this.commitRecords.changelogPositions(sent)
@@ -403,19 +401,8 @@ export class TaskLoop implements Disposable {
     this.committedAt = this.deps.world.now()
     this.counts.commits++
     this.isWriting = false
-    this.purge(offsets)
+    this.purge.after(offsets)
     await deps.saveState()
-  }
-
-  /** Returns the offsets of the task, with those that the group gets in merged inputs. */
-  private offsetsToShow(): InputPosition[] {
-    const { offsets: last, topicIds } = this.progress
-    return this.inputs.offsets.map((position, at) => {
-      const { merged, topic } = position
-      if (merged === undefined) return position
-      const next = { ...position, merged: { ...merged, shown: last[at]?.merged?.shown ?? merged.shown } }
-      return this.deps.shared?.offsets.advance(next, topicIds[topic] ?? '') ?? next
-    })
   }
 
   /**
@@ -437,24 +424,6 @@ export class TaskLoop implements Disposable {
     // Signal the inputs again, because the wait may have consumed the wake-up for a new record.
     if (hasWaited) this.inputs.changed()
     await pending.settled()
-  }
-
-  /**
-   * Deletes the records before the committed offsets from the task's repartition topics. These topics have unlimited
-   * retention, and no other consumer needs their records.
-   */
-  private purge(committed: readonly InputPosition[]): void {
-    if (this.deps.world.now() - this.purgedAt < PURGE_MS) return
-    this.purgedAt = this.deps.world.now()
-    const { client, subTopology, settings } = this.deps
-    const topics = new Set(subTopology.sources.flatMap(({ role, topic }) => (role === 'repartition' ? [topic] : [])))
-    const deletions = committed
-      .filter(({ topic }) => topics.has(topic))
-      .map(({ topic, partition, offset }) => ({ topic, partition, before: offset }))
-    if (deletions.length > 0)
-      client.admin
-        .deleteRecordsOf(deletions)
-        .catch((error: unknown) => settings.log.warn({ error }, 'cannot purge processed records'))
   }
 
   private host(): TaskHost {

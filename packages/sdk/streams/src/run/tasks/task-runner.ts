@@ -202,7 +202,10 @@ export class TaskRunner {
    * changelog records. The wrapper also fails the commit if the cluster has been restored from a backup since the
    * results were computed.
    */
-  private withProcessedOffsets(outputs: Outputs, { states, topicIds, offsets: inputs }: Resumption): Pick<Outputs, 'commit'> {
+  private withProcessedOffsets(
+    outputs: Outputs,
+    { states, topicIds, offsets: inputs }: Resumption,
+  ): Pick<Outputs, 'commit'> {
     const { world, client, topology, watch, placements } = this.deps
     const merged = inputs.flatMap((input) => (input.merged ? input.topic : []))
     const check: Commit['check'] = (sent) => checkSameTopics(client, topicIds, sent)
@@ -231,7 +234,8 @@ export class TaskRunner {
   /** Whether the task's results can be wrong if it does not know of all partitions of the application's inputs. */
   private get dependsOnPartitions(): boolean {
     const { subTopology, placements } = this.deps
-    const matters = ({ role, topic }: SourceNode): boolean => role === 'repartition' || placements.of(topic) !== undefined
+    const matters = ({ role, topic }: SourceNode): boolean =>
+      role === 'repartition' || placements.of(topic) !== undefined
     return subTopology.sources.some(matters)
   }
 
@@ -254,7 +258,11 @@ export class TaskRunner {
       found.offsets.some((input) => input.topic === topic && input.merged?.shown.has(partition) === true)
     const progress = { ...found, startOffsets: startOffsetsById(subTopology, found.storeStarts) }
     if (found.unclaimed.some(isOwn))
-      await outputs.commit({ records: [], changes: [], offsets: offsetsToCommit(subTopology, progress, world.wallMs()) })
+      await outputs.commit({
+        records: [],
+        changes: [],
+        offsets: offsetsToCommit(subTopology, progress, world.wallMs()),
+      })
     const signal = AbortSignal.any([this.ending.signal, this.restarting.signal])
     await awaitClaims({ world, client, application: topology.name }, found.unclaimed, signal)
     throw new OutdatedTask()

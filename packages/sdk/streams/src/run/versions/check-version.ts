@@ -100,11 +100,16 @@ export function withTopicCheck(description: Description, given: Topology): Descr
 }
 
 /** Without `placements`, it checks only the names of the topics, and that the inputs exist. */
-async function checkTopics(client: Client, topology: Topology, placements?: TopicPlacements): Promise<Incompatibility[]> {
+async function checkTopics(
+  client: Client,
+  topology: Topology,
+  placements?: TopicPlacements,
+): Promise<Incompatibility[]> {
   const log = new WarningLog(PROCESS, topology.name)
   try {
     await checkNames(client, topology, log)
-    if (placements === undefined) return findMisaligned(topology, knownCounts(topology, await findSizes(client, topology)))
+    if (placements === undefined)
+      return findMisaligned(topology, knownCounts(topology, await findSizes(client, topology)))
     const plan = await planPlacements({ client, topology, settings: { log } }, placements)
     const counts = countPartitions(topology, plan)
     checkCounts(topology, counts, plan.sizes)

@@ -27,7 +27,7 @@ import type { Topology } from '../../graph/topology.ts'
 import { readMarker } from '../../task/event-time.ts'
 import { withSortedKeys } from '../../task/sorted-keys.ts'
 import { SCHEMAS_HEADER } from './stored-schemas.ts'
-import { withReleasedProposal } from '../partitions/released.ts'
+import { withReleasedProposal } from '../partitions/released-formats.ts'
 import { findLastActiveVersion, readCommitMetadata, wasSetManually } from '../resume/offset-metadata.ts'
 import { createTopics, findTopics } from '../topics.ts'
 
@@ -370,7 +370,9 @@ export function withProposal(placements: TopicPlacements, proposal: TopicPlaceme
     if ((first?.generation ?? proposed.generation) === undefined) return withReleasedProposal(first, proposed)
     return first !== undefined && (first.generation ?? 0) >= (proposed.generation ?? 0) ? first : proposed
   }
-  const decided = Object.entries(proposal).map(([topic, own]) => [topic, decide(placementOf(placements, topic), own)] as const)
+  const decided = Object.entries(proposal).map(
+    ([topic, own]) => [topic, decide(placementOf(placements, topic), own)] as const,
+  )
   return { ...placements, ...Object.fromEntries(decided) }
 }
 

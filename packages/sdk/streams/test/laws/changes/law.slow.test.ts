@@ -2,7 +2,13 @@ import { afterAll, expect, it } from 'vitest'
 import { CHANGE_LAW, checkChanges, clusterForLaw } from './law.ts'
 
 /** Seeds with which the law has found faults. `search.ts` tries fresh ones. */
-const FOUND = { 32: 'a join on Avro keys', 90: 'added partitions', 166: 'a renamed Protobuf field' }
+const FOUND = {
+  5: 'long integers',
+  10: 'an open transaction',
+  19: 'changing partitioners',
+  30: 'JSON keys with spaces',
+  35: 'a skipped record',
+}
 
 const cluster = await clusterForLaw()
 afterAll(() => cluster.close())

@@ -1,7 +1,14 @@
 // The producers of an application's inputs. They write only what has one right result. For example, they do not change
 // a row while a record that looks it up is unprocessed. A *round* lasts until the application has processed everything.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Format, json, partitionOfKey, type Producer as ClientProducer, type ProducerRecord, type SentRecord } from '@millrace/client'
+import {
+  type Format,
+  json,
+  partitionOfKey,
+  type Producer as ClientProducer,
+  type ProducerRecord,
+  type SentRecord,
+} from '@millrace/client'
 import type { TestCluster } from '@millrace/testing'
 import type { Random } from '../../model/random.ts'
 import type { Data } from './languages.ts'

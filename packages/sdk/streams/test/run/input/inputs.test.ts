@@ -5,7 +5,12 @@ import { PROCESS } from '../../../src/run/process-world.ts'
 import { Inputs } from '../../../src/run/input/inputs.ts'
 import { LOG } from '../application.ts'
 
-const DEPS = { world: PROCESS, settings: { clock: null, log: LOG }, idleMs: 400, watch: { outage: { isRecent: false } } }
+const DEPS = {
+  world: PROCESS,
+  settings: { clock: null, log: LOG },
+  idleMs: 400,
+  watch: { outage: { isRecent: false } },
+}
 
 it("a task's clock pauses while it cannot tell whether its inputs are idle", async () => {
   await using cluster = await createTestCluster({ topics: { lines: {} } })

@@ -8,10 +8,10 @@ import { startWorker, stateFolder } from '../workers.ts'
 export const KEYS = Array.from({ length: 24 }, (_, id) => `key-${id}`)
 
 /** Writes the values of each key of `events` to `out`, in the order in which they were processed. */
-export function collecting(name = 'app', step = 'seen'): App {
+export function collecting(name = 'app', step = 'seen', declared: { partitioner?: Partitioner } = {}): App {
   const app = streams(name)
   app
-    .stream('events', { value: text })
+    .stream('events', { value: text, ...declared })
     .aggregate(step, { all: collect((value: string) => value) })
     .map(({ all }) => all.join(''))
     .to('out')
@@ -26,13 +26,22 @@ export async function start(
   return startWorker(cluster, app, { stateDir: await stateFolder(), log: LOG, ...options })
 }
 
+let latest = 0
+
 /** Returns a record for each key, as a producer writes them that knows of `count` partitions. */
 export function placed(
   value: string | null,
   count: number,
-  { partitioner = 'murmur2', ...others }: { readonly partitioner?: Partitioner; readonly timestamp?: number } = {},
-): { key: string; value: string | null; partition: number }[] {
-  return KEYS.map((key) => ({ key, value, partition: partitionBy(partitioner, Buffer.from(key), count), ...others }))
+  { partitioner = 'murmur2', timestamp }: { readonly partitioner?: Partitioner; readonly timestamp?: number } = {},
+): { key: string; value: string | null; partition: number; timestamp: number }[] {
+  // Records of one key in different partitions are ordered by their timestamps, so no two calls get the same.
+  const own = (latest = Math.max(latest + 1, Date.now()))
+  return KEYS.map((key) => ({
+    key,
+    value,
+    partition: partitionBy(partitioner, Buffer.from(key), count),
+    timestamp: timestamp ?? own,
+  }))
 }
 
 /** Returns the last result of each key. */
@@ -48,13 +57,4 @@ export function each(result: unknown): object {
 export async function expire({ client: { admin } }: TestCluster, topic: string, partitions: number): Promise<void> {
   for (let partition = 0; partition < partitions; partition++)
     await admin.deleteRecords(topic, partition, (await admin.offsets(topic, partition)).latest)
-}
-
-/** Leaves the topology of an application as an earlier release has stored it, without placements. */
-export async function forgetPlacements(cluster: TestCluster, application = 'app'): Promise<void> {
-  const topic = `${application}-topology`
-  const last = (await cluster.records(topic, { value: json<object>() })).at(-1)
-  await cluster.client.admin.alterTopicConfigs(topic, { 'cleanup.policy': 'compact,delete' })
-  await expire(cluster, topic, 1)
-  await cluster.send(topic, [{ key: 'topology', value: JSON.stringify({ ...last?.value, placements: undefined }) }])
 }

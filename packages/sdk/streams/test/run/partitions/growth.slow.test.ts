@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises'
 import { json, text } from '@millrace/client'
 import { type App, count, streams } from '@millrace/streams'
 import { expect, it, vi } from 'vitest'
@@ -33,26 +34,73 @@ it.each(['exactlyOnce', 'atLeastOnce'] as const)(
   },
 )
 
-it('takes the records of a key in its old partition first, whatever their timestamps', async () => {
+it.each([true, false])('orders a backlog by timestamp across growth (has run before: %s)', async (hasRun) => {
   await using cluster = await startCluster({ topics })
+  if (hasRun) await (await start(cluster, collecting())).close()
   await cluster.send('events', placed('a', 3))
-  await using first = await start(cluster, collecting())
-  await expect.poll(() => results(cluster)).toEqual(each('a'))
-  await first.close()
-  await cluster.send('events', placed('b', 3))
   await cluster.client.admin.createPartitions('events', 8)
-  await cluster.send('events', placed('c', 8, { timestamp: Date.now() - 60_000 }))
+  await cluster.send('events', placed('b', 8))
+  await cluster.send('events', placed('c', 3))
   await using _ = await start(cluster, collecting())
   await expect.poll(() => results(cluster)).toEqual(each('abc'))
 })
 
-it('a new application counts the records of a key together, on a topic that grew earlier', async () => {
+it('writes the latest value of each key last, also on a path without state', async () => {
   await using cluster = await startCluster({ topics })
+  const app = streams('app')
+  app
+    .stream('events', { value: text })
+    .mapAsync((value) => setTimeout(value === 'a' ? 500 : 0, value))
+    .to('out')
+  await (await start(cluster, app)).close()
   await cluster.send('events', placed('a', 3))
   await cluster.client.admin.createPartitions('events', 8)
-  await cluster.send('events', placed('b', 8, { timestamp: Date.now() - 60_000 }))
-  await using _ = await start(cluster, collecting())
-  await expect.poll(() => results(cluster)).toEqual(each('ab'))
+  await cluster.send('events', placed('b', 8))
+  await using _ = await start(cluster, app)
+  await cluster.records('out', { count: 2 * KEYS.length })
+  expect(await results(cluster)).toEqual(each('b'))
+})
+
+it('continues if a second input grows while the worker adapts to the first', async () => {
+  await using cluster = await startCluster({ topics: { web: { partitions: 2 }, shop: { partitions: 2 }, out: {} } })
+  const { client } = cluster
+  const app = streams('app')
+  app.stream(['web', 'shop']).repartition('moved').aggregate('counts', { n: count() }).to('out')
+  await using worker = await app.run({ client, stateDir: await stateFolder(), log: LOG })
+  const describeTopics = client.admin.describeTopics.bind(client.admin)
+  let growth: Promise<unknown> | undefined
+  // The worker looks for its outputs after it has counted the partitions of its inputs.
+  using _ = vi.spyOn(client.admin, 'describeTopics').mockImplementation(async (names, options) => {
+    if (names.includes('out')) await (growth ??= client.admin.createPartitions('shop', 3))
+    return describeTopics(names, options)
+  })
+  await client.admin.createPartitions('web', 3)
+  await expect.poll(() => worker.tasks).toHaveLength(5)
+  await growth
+  await cluster.send('shop', placed('', 3))
+  await expect.poll(() => results(cluster)).toEqual(each({ n: 1 }))
+})
+
+it('makes no record late that an open transaction hides for longer than the idle timeout', async () => {
+  await using cluster = await startCluster({ topics })
+  const app = streams('app', { idle: '300ms' })
+  app
+    .stream('events', { value: text })
+    .window({ tumbling: '1m' })
+    .aggregate('minutes', { n: count() }, { emit: 'onChange' })
+    .to('out')
+  const warnings: unknown[] = []
+  await using _ = await start(cluster, app, { log: { ...LOG, warn: (__, message) => warnings.push(message) } })
+  const timestamp = Date.UTC(2025, 0, 1)
+  const hidden = placed('', 3, { timestamp }).filter(({ partition }) => partition === 1)
+  const others = placed('', 3, { timestamp: timestamp + 61_000 }).filter(({ partition }) => partition !== 1)
+  await using producer = cluster.client.producer({ transactionalId: 'slow' })
+  await producer.transaction(async (open) => {
+    await open.sendAll(hidden.map((record) => ({ ...record, topic: 'events' })))
+    await cluster.send('events', others)
+    await expect.poll(() => warnings).toContain('the task waits for the records that an open transaction hides')
+  })
+  await expect.poll(() => results(cluster)).toEqual(each(expect.objectContaining({ n: 1 })))
 })
 
 it.each(['directly', 'after keyBy'])('makes no record late in a window that is fed %s', async (way) => {
@@ -148,7 +196,7 @@ it('follows the offsets that an operator sets after the input has grown', async 
   await runUntil('abcd', collecting('app', 'again'), ['seen'])
 })
 
-it('follows a reset only once, although another task commits while this one starts', async () => {
+it('follows a reset only once, although one task starts later than the other', async () => {
   await using cluster = await startCluster({ topics: { events: { partitions: 2 }, out: {} } })
   const { client } = cluster
   const app = streams('app')
@@ -167,8 +215,7 @@ it('follows a reset only once, although another task commits while this one star
   )
   const offsets = client.admin.offsets.bind(client.admin)
   vi.spyOn(client.admin, 'offsets').mockImplementation(async (topic, partition) => {
-    if (topic === 'events' && partition === 1)
-      await vi.waitUntil(async () => Object.values(await results(cluster)).includes('c'), { timeout: 30_000 })
+    if (topic === 'events' && partition === 1) await setTimeout(1_000)
     return offsets(topic, partition)
   })
   await runUntil('c')
@@ -243,31 +290,32 @@ it('needs no equal partition counts for topics that look up a global table', asy
     .stream(['events', 'others'], { value: text })
     .join('priced', app.globalTable('prices', { value: text }), { key: (item) => item }, (_, price) => price)
     .to('out')
-  await using worker = await start(cluster, app)
+  await using _ = await start(cluster, app)
   await cluster.client.admin.createPartitions('events', 2)
   await cluster.send('events', placed('tea', 2))
   await expect.poll(() => results(cluster)).toEqual(each('3'))
-  expect(worker.tasks).toHaveLength(2)
 })
 
-it('waits for the workers of a version that reads the input without looking at its keys', async () => {
+it('counts each record once while a version that merges the input replaces one that does not', async () => {
   await using cluster = await startCluster({ topics })
-  const stateless = streams('app')
-  stateless
-    .stream('events')
-    .filter(() => false)
-    .to('out')
-  await using earlier = await start(cluster, stateless)
-  await using replaced = await start(cluster, stateless)
-  await expect.poll(() => replaced.tasks[0]?.state).toBe('running')
-  await using worker = await start(cluster, collecting())
-  await replaced.close()
-  await expect.poll(() => worker.tasks[0]?.state).toBe('running')
-  await cluster.client.admin.createPartitions('events', 8)
-  await cluster.send('events', placed('b', 8))
-  await expect.poll(() => worker.tasks[0]?.error?.message).toContain('waits until all workers')
-  await earlier.close()
-  await expect.poll(() => worker.tasks.map(({ state }) => state)).toEqual(['running', 'running', 'running'])
+  const version = (isOrdered: boolean): App => {
+    const app = streams('app')
+    const events = app.stream('events', { value: text })
+    events.repartition('moved').aggregate('counts', { n: count() }).to('out')
+    if (isOrdered) events.to('copies')
+    return app
+  }
+  await using first = await start(cluster, version(false))
+  await using second = await start(cluster, version(false))
+  await cluster.send('events', placed('a', 3, { partitioner: 'crc32' }))
+  await using _ = await start(cluster, version(true))
+  await cluster.send('events', placed('b', 3, { partitioner: 'crc32' }))
+  await first.close()
+  await cluster.send('events', placed('c', 3, { partitioner: 'crc32' }))
+  await expect.poll(() => results(cluster)).toEqual(each({ n: 3 }))
+  await second.close()
+  await cluster.caughtUp('app')
+  expect(await cluster.records('out')).toHaveLength(3 * KEYS.length)
 })
 
 it('continues after a restart if its topology was deleted', async () => {

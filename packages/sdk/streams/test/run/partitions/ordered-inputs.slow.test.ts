@@ -4,7 +4,7 @@ import { schemaRegistry } from '@millrace/registry'
 import { type App, collect, count, streams } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { storedVersion } from '../../../src/run/versions/stored-topology.ts'
+import { LOG } from '../application.ts'
 import { startCluster } from '../workers.ts'
 import { each, KEYS, placed, results, start } from './counting.ts'
 
@@ -18,10 +18,6 @@ function collecting(via: 'keyBy' | 'repartition' = 'keyBy', step = 'seen'): App 
     .map(({ all }) => all.join(''))
     .to('out')
   return app
-}
-
-async function isScattered({ client }: TestCluster): Promise<boolean> {
-  return (await storedVersion(client, 'app'))?.description.placements?.['events']?.isScattered === true
 }
 
 async function grow(cluster: TestCluster, [from, to]: [number, number], [before, after]: string): Promise<void> {
@@ -67,10 +63,8 @@ it('keeps the order when it reprocesses records from before a growth that it has
     all.map((own) => ({ ...own, offset: ends[own.partition] ?? 0 })),
   )
   await (await start(cluster, collecting())).close()
-  expect(await isScattered(cluster)).toBe(false)
   await admin.groups.alterOffsets('app', all)
   await using _ = await start(cluster, collecting('keyBy', 'again'), { dropState: ['seen'] })
-  expect(await isScattered(cluster)).toBe(true)
   await expect.poll(() => results(cluster)).toEqual(each('ab'))
 })
 
@@ -108,52 +102,79 @@ it.each(['murmur2', 'crc32'] as const)(
   },
 )
 
-it('reads an input once if its producers only differ in their partitioners', async () => {
+it('keeps the order of a key whose producers differ in their partitioners', async () => {
   await using cluster = await startCluster({ topics })
-  await cluster.send('events', [...placed('a', 3), ...placed('a', 3, { partitioner: 'crc32' })])
+  await cluster.send('events', [...placed('a', 3), ...placed('b', 3, { partitioner: 'crc32' })])
   await using _ = await start(cluster, collecting())
-  await expect.poll(() => results(cluster)).toEqual(each('aa'))
-  expect(await isScattered(cluster)).toBe(false)
+  await expect.poll(() => results(cluster)).toEqual(each('ab'))
 })
 
-it('reads a grown input once if it has no keys', async () => {
-  await using cluster = await startCluster({ topics })
-  await cluster.send('events', [{ value: 'a' }])
-  await (await start(cluster, collecting())).close()
-  await cluster.client.admin.createPartitions('events', 4)
-  await using _ = await start(cluster, collecting())
-  expect(await isScattered(cluster)).toBe(false)
-})
-
-it('reads a grown input once if the order of its records does not matter', async () => {
+it('gives each added partition a task if the order of the records does not matter', async () => {
   await using cluster = await startCluster({ topics })
   const app = streams('app')
   app.stream('events').repartition('moved').aggregate('counts', { n: count() }).to('out')
-  await using _ = await start(cluster, app)
+  await using worker = await start(cluster, app)
   await grow(cluster, [3, 8], 'ab')
   await expect.poll(() => results(cluster)).toEqual(each({ n: 2 }))
-  expect(await isScattered(cluster)).toBe(false)
+  expect(worker.tasks).toHaveLength(8 + 3)
 })
 
-it('keeps no state by registry keys that are divided by their bytes, unless they are repartitioned', async () => {
-  await using cluster = await startCluster({ topics, registry: true })
-  const key = schemaRegistry({ url: cluster.registry }).avro<string>({ schema: { type: 'string' } })
-  const version = (counts?: 'directly' | 'repartitioned'): App => {
+it.each(['repartitioned', 'directly'] as const)(
+  'adds a step by registry keys %s to tasks that divide them by their bytes',
+  async (way) => {
+    await using cluster = await startCluster({ topics, registry: true })
+    const key = schemaRegistry({ url: cluster.registry }).avro<string>({ schema: { type: 'string' } })
+    const version = (counts?: typeof way): App => {
+      const app = streams('app')
+      const events = app.stream('events', { key, value: text })
+      events.repartition('moved').toTable('last')
+      if (counts) (counts === 'directly' ? events : events.repartition('own')).aggregate('counts', { n: count() })
+      return app
+    }
+    const send = () =>
+      cluster.send(
+        'events',
+        KEYS.map((id) => ({ key: id, value: '' })),
+        { key },
+      )
+    await using first = await start(cluster, version())
+    await send()
+    await cluster.caughtUp('app')
+    await expect(start(cluster, version('directly'))).rejects.toMatchObject({
+      fix: 'Stop all workers, and then start this version.',
+    })
+    await first.close()
+    await send()
+    await using worker = await start(cluster, version(way))
+    for (const id of KEYS) await expect.poll(() => worker.store('counts').get(id)).toEqual({ n: 1 })
+  },
+)
+
+it('refuses to divide an input anew until its tasks are at the same offsets', async () => {
+  await using cluster = await startCluster({ topics })
+  const failure = Promise.withResolvers<never>()
+  const version = (declared: { partitioner?: 'custom' }, stuck = ''): App => {
     const app = streams('app')
-    const events = app.stream('events', { key, value: text })
-    events.repartition('moved').toTable('last')
-    if (counts) (counts === 'directly' ? events : events.repartition('own')).aggregate('counts', { n: count() })
+    const events = app.stream('events', { value: text, ...declared })
+    events.mapAsync(async (value, { key }) => (key === stuck ? failure.promise : value)).to('out')
     return app
   }
-  await (await start(cluster, version())).close()
-  await cluster.client.admin.createPartitions('events', 4)
-  await (await start(cluster, version())).close()
-  await expect(start(cluster, version('directly'))).rejects.toThrow('by the bytes of its keys')
-  await cluster.send(
-    'events',
-    KEYS.map((id) => ({ key: id, value: '' })),
-    { key },
-  )
-  await using worker = await start(cluster, version('repartitioned'))
-  for (const id of KEYS) await expect.poll(() => worker.store('counts').get(id)).toEqual({ n: 1 })
+  await cluster.send('events', placed('a', 3, { partitioner: 'crc32' }))
+  await using first = await start(cluster, version({}, 'key-0'))
+  await cluster.records('out', { count: 1 })
+  failure.reject(new Error('broken'))
+  await expect(first.finished).rejects.toThrow('broken')
+  const warnings: unknown[] = []
+  const log = { ...LOG, warn: (_: unknown, message: unknown) => warnings.push(message) }
+  await using second = await start(cluster, version({ partitioner: 'custom' }), { log })
+  expect(warnings.join()).toContain('these are at different offsets')
+  await cluster.caughtUp('app')
+  await second.close()
+
+  await cluster.client.admin.createPartitions('events', 5)
+  await cluster.send('events', placed('b', 5))
+  await using third = await start(cluster, version({ partitioner: 'custom' }))
+  await cluster.caughtUp('app')
+  expect(third.tasks).toHaveLength(5)
+  expect(await cluster.records('out')).toHaveLength(2 * KEYS.length)
 })

@@ -1,123 +1,77 @@
 import { Client, json, text } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'
-import { type App, count, effectOfAddedPartitions, type StreamRecord, streams } from '@millrace/streams'
-import type { TestCluster } from '@millrace/testing'
+import { type App, count, type StreamRecord, streams } from '@millrace/streams'
 import { expect, it, vi } from 'vitest'
-import { type Partitioner, PARTITIONERS } from '../../../src/graph/placement.ts'
-import { hashOf } from '../../../src/run/partitions/key-encoder.ts'
-import { storedVersion } from '../../../src/run/versions/stored-topology.ts'
 import { startCluster } from '../workers.ts'
-import { collecting, each, expire, forgetPlacements, KEYS, placed, results, start } from './counting.ts'
+import { collecting, each, KEYS, placed, results, start } from './counting.ts'
 
 const topics = { events: { partitions: 3 }, out: {} }
 
-async function placementOf({ client }: TestCluster, topic = 'events'): Promise<unknown> {
-  return (await storedVersion(client, 'app'))?.description.placements?.[topic]
-}
-
-async function effectOn(cluster: TestCluster, topic = 'events'): Promise<unknown> {
-  return effectOfAddedPartitions((await cluster.records('app-topology')).at(-1)?.value ?? '', topic)
-}
-
-it.each(['crc32', 'fnv1a'] as const)(
-  'reads only its own partition of a topic with %s, until it grows',
-  async (partitioner) => {
-    await using cluster = await startCluster({ topics })
-    await using worker = await start(cluster, collecting())
-    await cluster.send('events', placed('a', 3, { partitioner }))
-    await expect.poll(() => results(cluster)).toEqual(each('a'))
-    expect(await placementOf(cluster)).toEqual({ partitions: 3, partitioner })
-    for (const key of KEYS) await expect.poll(() => worker.store('seen').get(key)).toEqual({ all: ['a'] })
-    await cluster.client.admin.createPartitions('events', 8)
-    await cluster.send('events', placed('b', 8, { partitioner }))
-    await expect.poll(() => results(cluster)).toEqual(each('ab'))
-  },
-)
-
-it('follows a producer that changes its partitioner', async () => {
+it('keeps the records of a key together and in order, wherever their producers put them', async () => {
   await using cluster = await startCluster({ topics })
-  await cluster.send('events', placed('a', 3))
-  await using _ = await start(cluster, collecting())
-  await using __ = await start(cluster, collecting())
-  await expect.poll(() => results(cluster)).toEqual(each('a'))
-  await cluster.send('events', placed('b', 3, { partitioner: 'crc32' }))
+  const inPartition = (value: string, partition: number) => placed(value, 1).map((own) => ({ ...own, partition }))
+  await cluster.send('events', [...inPartition('a', 2), ...placed('b', 3, { partitioner: 'crc32' })])
+  await using worker = await start(cluster, collecting())
   await expect.poll(() => results(cluster)).toEqual(each('ab'))
-})
-
-it('does not mistake a stray record in a backlog for one from a time with fewer partitions', async () => {
-  await using cluster = await startCluster({ topics: { events: { partitions: 3 }, out: {} } })
-  const usual = placed('a', 3, { timestamp: Date.now() - 1_000 })
-  const strays = placed('b', 3, { partitioner: 'crc32' })
-    .filter(({ partition }, at) => partition === 0 && usual[at]?.partition !== 0)
-    .slice(0, 1)
-  await cluster.send('events', [...usual, ...strays])
+  for (const key of KEYS) await expect.poll(() => worker.store('seen').get(key)).toEqual({ all: ['a', 'b'] })
   await using _ = await start(cluster, collecting())
-  await expect.poll(() => results(cluster)).toEqual({ ...each('a'), [`${strays[0]?.key}`]: 'ab' })
+  for (const partition of [2, 1, 0]) await cluster.send('events', inPartition(`${partition}`, partition))
+  await expect.poll(() => results(cluster)).toEqual(each('ab210'))
 })
 
-it('follows a stray record among many tasks, with one consumer for each', async () => {
-  await using cluster = await startCluster({ topics: { ...topics, events: { partitions: 33 } } })
-  const [{ key, partition }] = placed('b', 33) as [ReturnType<typeof placed>[number]]
-  await cluster.send('events', placed('a', 33))
-  await using _ = await start(cluster, collecting(), { strictGuards: true })
-  await expect.poll(() => results(cluster)).toEqual(each('a'))
+it('a new table keeps the latest value of a key whose older one is deep in the backlog of another partition', async () => {
+  await using cluster = await startCluster({ topics })
+  const timestamp = Date.now() - 60_000
+  const backlog = Array.from({ length: 10_000 }, () => ({
+    key: 'other',
+    value: 'x'.repeat(200),
+    partition: 1,
+    timestamp,
+  }))
+  for (let round = 0; round < 3; round++) await cluster.send('events', backlog)
+  await cluster.send('events', [
+    { key: 'ada', value: 'old', partition: 1, timestamp },
+    { key: 'ada', value: 'new', partition: 0 },
+  ])
+  const app = streams('app')
+  app.table('events', { value: text })
+  await using worker = await start(cluster, app)
+  await cluster.caughtUp('app')
+  expect(await worker.store('events').get('ada')).toBe('new')
+})
+
+it('reads each partition once for all tasks of a worker', async () => {
+  await using cluster = await startCluster({ topics: { ...topics, events: { partitions: 12 } } })
   using opened = vi.spyOn(Client.prototype, 'consumer')
-  await cluster.send('events', [{ key, value: 'b', partition: (partition + 1) % 33 }])
-  await expect.poll(() => results(cluster)).toEqual({ ...each('a'), [key]: 'ab' })
-  const reading = opened.mock.calls.flatMap(([options]) => ('until' in options ? [] : options))
-  expect(reading.at(-1)).toHaveProperty('assign.length', 33)
+  await using worker = await start(cluster, collecting())
+  await expect.poll(() => worker.tasks.filter(({ state }) => state === 'running')).toHaveLength(12)
+  await cluster.send('events', placed('a', 12))
+  await expect.poll(() => results(cluster)).toEqual(each('a'))
+  expect(
+    opened.mock.calls.filter(([options]) => JSON.stringify(Object(options).assign ?? []).includes('"events"')),
+  ).toHaveLength(12)
 })
 
-it('finds the partitioner of state from an earlier release, although its records have expired', async () => {
-  await using cluster = await startCluster({ topics })
-  await cluster.send('events', placed('a', 3, { partitioner: 'crc32' }))
-  await using first = await start(cluster, collecting())
-  await expect.poll(() => results(cluster)).toEqual(each('a'))
-  await first.close()
-  expect(await effectOn(cluster)).toEqual({ application: 'app', obstacle: null })
-  expect(await effectOn(cluster, 'out')).toBeNull()
-  await forgetPlacements(cluster)
-  expect(await effectOn(cluster)).toMatchObject({ obstacle: expect.stringContaining('upgrade the library') as unknown })
-  await expire(cluster, 'events', 3)
-  await cluster.client.admin.createPartitions('events', 8)
-  await cluster.send('events', placed('b', 8, { partitioner: 'crc32' }))
-  await using _ = await start(cluster, collecting())
-  await expect.poll(() => results(cluster)).toEqual(each('ab'))
-})
-
-it('does not scatter a topic for records that an earlier release has already passed', async () => {
-  await using cluster = await startCluster({ topics })
-  const { admin } = cluster.client
-  await cluster.send('events', placed('a', 3))
-  await using first = await start(cluster, collecting())
-  await expect.poll(() => results(cluster)).toEqual(each('a'))
-  await first.close()
-  await forgetPlacements(cluster)
-  await cluster.send('events', placed('x', 2))
-  for (const partition of [0, 1]) {
-    const { latest: offset } = await admin.offsets('events', partition)
-    await admin.groups.alterOffsets('app', [{ topic: 'events', partition, offset }])
-  }
-  await using _ = await start(cluster, collecting())
-  expect(await placementOf(cluster)).toEqual({ partitions: 3, partitioner: 'murmur2' })
-})
-
-it('leaves state per partition if producers choose the partitions, and advises a way to grow', async () => {
-  await using cluster = await startCluster({ topics })
-  const inPartition = (value: string, partition: number) => KEYS.map((key) => ({ key, value, partition }))
-  await cluster.send('events', inPartition('a', 2))
-  await using first = await start(cluster, collecting())
-  await expect.poll(() => results(cluster)).toEqual(each('a'))
-  await cluster.send('events', inPartition('b', 1))
-  await expect.poll(() => results(cluster)).toEqual(each('b'))
-  expect(await effectOn(cluster)).toMatchObject({ obstacle: expect.stringContaining('strictGuards') as unknown })
-  await cluster.client.admin.createPartitions('events', 4)
-  await cluster.send('events', inPartition('c', 0))
-  await expect(first.finished).rejects.toThrow(/no known partitioner/)
-  await expect(start(cluster, collecting())).rejects.toThrow(/state for 3 of the 4 partitions of events/)
-  await expect.poll(() => results(cluster)).toEqual(each('b'))
-  await using _ = await start(cluster, collecting('renamed'), { strictGuards: true })
-  await expect.poll(() => results(cluster)).toEqual(each('abc'))
+it('finds the rows of a table whose JSON keys have spaces and another field order', async () => {
+  await using cluster = await startCluster({ topics: { ...topics, prices: { partitions: 3 } } })
+  await cluster.send(
+    'prices',
+    KEYS.map((id) => ({ key: `{"zone": "\\u00e9", "id": "${id}"}`, value: 'found' })),
+  )
+  await cluster.send('events', placed('', 3))
+  const app = streams('app')
+  const prices = app.table('prices', { key: json<object>(), value: text })
+  app
+    .stream('events')
+    .join(
+      'priced',
+      prices,
+      { kind: 'left', key: (_, { key: id }) => ({ id, zone: 'é' }) },
+      (_, price) => price ?? 'missed',
+    )
+    .to('out')
+  await using _ = await start(cluster, app)
+  await expect.poll(() => results(cluster)).toEqual(each('found'))
 })
 
 function ownKey<K>(_: string, { key }: StreamRecord<K | null, string>): K | null {
@@ -126,7 +80,10 @@ function ownKey<K>(_: string, { key }: StreamRecord<K | null, string>): K | null
 
 function pricing(name: string, by: 'key' | 'lookup'): App {
   const app = streams(name)
-  const [events, prices] = [app.stream('events', { value: text }), app.table('prices', { value: text })]
+  const [events, prices] = [
+    app.stream('events', { value: text }),
+    app.table('prices', { value: text, partitioner: 'crc32' }),
+  ]
   const merge = (_: string, price: string | null): string | null => price ?? 'none'
   const joined =
     by === 'key'
@@ -160,7 +117,10 @@ it('adds a repartitioned join to a table of another partitioner', async () => {
 /** Counts events, and keeps a table. If `isJoined`, the events meet that table before they are counted. */
 function counting(name: string, { isJoined = false, isRekeyed = false, hasDetour = false }): App {
   const app = streams(name)
-  const [read, prices] = [app.stream('events', { value: text }), app.table('prices', { value: text })]
+  const [read, prices] = [
+    app.stream('events', { value: text }),
+    app.table('prices', { value: text, partitioner: 'crc32' }),
+  ]
   const events = isRekeyed ? read.repartition('moved') : read
   prices.changes().to('copies')
   events.aggregate('counts', { n: count() })
@@ -191,7 +151,7 @@ it('places new repartitioned state like the table that it joins, and leaves it t
   await using cluster = await startCluster({ topics: { ...topics, prices: { partitions: 3 }, copies: {} } })
   await cluster.send('prices', placed('1', 3, { partitioner: 'crc32' }))
   const copying = streams('app')
-  copying.table('prices', { value: text }).changes().to('copies')
+  copying.table('prices', { value: text, partitioner: 'crc32' }).changes().to('copies')
   await using first = await start(cluster, copying)
   await cluster.records('copies', { count: KEYS.length })
   await first.close()
@@ -203,13 +163,12 @@ it('places new repartitioned state like the table that it joins, and leaves it t
   }
 })
 
-it('counts a repartitioned JSON Schema key together in any order of its fields, also after an upgrade', async () => {
+it('counts a repartitioned JSON Schema key together in any order of its fields', async () => {
   await using cluster = await startCluster({ topics, registry: true })
   const key = schemaRegistry({ url: cluster.registry }).json<object>({ schema: { type: 'object' } })
   const usual = (id: string): object => ({ zone: { y: 1, x: 2 }, id })
   const other = (id: string): object => ({ id, zone: { x: 2, y: 1 } })
   for (const [at, keyOf] of [usual, usual, other].entries()) {
-    if (at === 1) await forgetPlacements(cluster)
     const app = streams('app')
     app.stream('events', { key }).repartition('moved').aggregate('counts', { n: count() })
     await cluster.send(
@@ -221,27 +180,6 @@ it('counts a repartitioned JSON Schema key together in any order of its fields, 
     for (const id of KEYS)
       await expect.poll(() => worker.store<unknown, object>('counts').get(other(id))).toEqual({ n: at + 1 })
   }
-})
-
-it('finds the state of an earlier release for JSON keys that their producer writes with spaces', async () => {
-  await using cluster = await startCluster({ topics })
-  const partitionOf = (partitioner: Partitioner, key: string): number => hashOf(partitioner, Buffer.from(key)) % 3
-  // Without its space, this key would by chance be in its partition for other partitioners only.
-  const key = Array.from({ length: 500 }, (_, id) => `{"id": ${id}}`).find((spaced) => {
-    const own = partitionOf('murmur2', spaced)
-    const fitting = PARTITIONERS.filter((other) => partitionOf(other, spaced.replace(' ', '')) === own)
-    return fitting.length > 0 && fitting.every((other) => partitionOf(other, spaced) !== own)
-  }) as string
-  const countUpTo = async (n: number): Promise<void> => {
-    const app = streams('app')
-    app.stream('events', { key: json() }).aggregate('counts', { n: count() }).to('out')
-    await cluster.send('events', [{ key, value: '' }])
-    await using _ = await start(cluster, app)
-    expect((await cluster.records('out', { count: n, value: json() })).at(-1)?.value).toEqual({ n })
-  }
-  await countUpTo(1)
-  await forgetPlacements(cluster)
-  await countUpTo(2)
 })
 
 const KEY = { type: 'record', name: 'Key', fields: [{ name: 'id', type: 'int' }] } as const
@@ -260,7 +198,6 @@ it('counts a registry key together after its schema has evolved at the producer'
     .to('out')
   await using worker = await start(cluster, app)
   await expect.poll(() => results(cluster)).toEqual(each({ n: 1 }))
-  expect(await placementOf(cluster)).not.toHaveProperty('isScattered')
   const fields = [{ name: 'region', type: 'string', default: '' }, ...KEY.fields]
   await cluster.send('events', byId('', { region: 'eu' }), { key: registry.avro({ schema: { ...KEY, fields } }) })
   await expect.poll(() => results(cluster)).toEqual(each({ n: 2 }))

@@ -3,6 +3,7 @@ import { type Format, json, text } from '@millrace/client'
 import { type App, avg, count, type Stream, streams, sum } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
+import type { Description } from '../../../src/graph/describe.ts'
 import { startCluster, startWorker, stateFolder } from '../workers.ts'
 
 const order = (value: number) => [{ key: 'ada', value: `${value}` }]
@@ -244,6 +245,9 @@ it('resumes a table from an earlier release, which had no changelog', async () =
   await first.close()
   await admin.groups.alterOffsets('directory', [{ topic: 'users', partition: 0, offset: 2 }])
   await admin.deleteTopic('directory-users-changelog')
+  const stored = (await cluster.records('directory-topology', { value: json<Description>() })).at(-1)?.value
+  const internalTopics = stored?.internalTopics.filter(({ name }) => name !== 'directory-users-changelog')
+  await cluster.send('directory-topology', [{ key: 'topology', value: { ...stored, internalTopics } }])
   for (const [city, expected] of [
     ['Basel', { Bern: 1, Basel: 1 }],
     // By now the table has a changelog, and no longer needs its source topic.

@@ -194,6 +194,5 @@ it('refuses an input that was recreated with fewer partitions than the state has
   await first.close()
   await cluster.client.admin.deleteTopic('orders')
   await cluster.client.admin.createTopic({ name: 'orders', partitions: 1 })
-  await using second = await startWorker(cluster, app, options)
-  await expect(second.finished).rejects.toThrow('recreated with fewer partitions')
+  await expect(startWorker(cluster, app, options)).rejects.toThrow('recreated with fewer partitions')
 })

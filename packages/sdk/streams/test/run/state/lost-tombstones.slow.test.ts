@@ -61,16 +61,15 @@ it.each(['rewrites', 'keeps'])('deletes no row that retention may have removed, 
   await expect.poll(keysAfterAnother).not.toContain('deleted')
   using _ = vi.spyOn(Date, 'now').mockImplementation(() => now() + 86_400_000)
   await cluster.client.admin.alterTopicConfigs('users', { 'delete.retention.ms': '86400000' })
-  const strict = { ...options, strictGuards: true }
   const problem = /keeps 2 rows .*deleted.*expired.*cannot tell/
-  await expect(startWorker(cluster, app, strict).then(({ finished }) => finished)).rejects.toThrow(problem)
+  await expect(startWorker(cluster, app, options).then(({ finished }) => finished)).rejects.toThrow(problem)
   if (way === 'rewrites') await cluster.send('users', [{ key: 'expired', value: 'expired', timestamp: now() }])
   else {
-    await using _lenient = await startWorker(cluster, app, options)
+    await using _keeping = await startWorker(cluster, app, { ...options, keepRows: ['users'] })
     await cluster.records('out', { count: 4 })
   }
   await cluster.send('users', [{ key: 'deleted', value: null, timestamp: now() }])
-  await using last = await startWorker(cluster, app, strict)
+  await using last = await startWorker(cluster, app, options)
   const deleted = async (): Promise<unknown[]> =>
     (await cluster.records('out')).filter(({ value }) => value === null).map(({ key }) => key)
   await expect.poll(deleted).toEqual(['deleted'])

@@ -1,0 +1,62 @@
+import type { Client } from '@millrace/client'
+import { expect, it, vi } from 'vitest'
+import type { Feed } from '../../../src/run/input/input.ts'
+import { SharedReaders } from '../../../src/run/input/shared-readers.ts'
+import { PROCESS } from '../../../src/run/process-world.ts'
+import { isForeign } from '../../../src/task/merged-watermark.ts'
+import { Random } from '../../model/random.ts'
+import { startCluster } from '../workers.ts'
+
+const TASKS = [0, 1, 2]
+
+interface Task {
+  readonly feed: Feed
+  readonly offsets: number[]
+  reached: number
+}
+
+function openTasks(client: Client, windowBytes: number, from: (task: number) => number): Task[] {
+  const tasksOf = async (_: string, records: readonly { offset: number }[]) => records.map(({ offset }) => offset % 3)
+  const readers = new SharedReaders({ world: PROCESS, client, tasksOf, windowBytes })
+  return TASKS.map((task) => {
+    const feed = readers.feed({ topic: 'events', partition: 0, offset: from(task) }, { task, topicId: 'id', size: 1 })
+    return { feed, offsets: [], reached: from(task) }
+  })
+}
+
+async function readUntil(task: Task, end: number): Promise<void> {
+  while (task.reached < end)
+    for (const record of (await task.feed.next()) ?? []) {
+      if (!isForeign(record)) task.offsets.push(record.offset)
+      task.reached = record.offset + 1
+    }
+}
+
+it.each([1, 2, 3])('gives each task its records once, however far the tasks are apart (seed %i)', async (seed) => {
+  await using cluster = await startCluster({ topics: { events: { records: TASKS.map(() => ({ value: '' })) } } })
+  const random = new Random(seed)
+  const tasks = openTasks(cluster.client, 500, (task) => 2 - task)
+  let end = TASKS.length
+  for (let round = 0; round < 40; round++) {
+    const records = Array.from({ length: random.int(1, 4) }, () => ({ value: '' }))
+    await cluster.send('events', records)
+    await readUntil(random.pick(tasks), (end += records.length))
+  }
+  for (const [at, task] of tasks.entries()) {
+    await readUntil(task, end)
+    task.feed.close()
+    expect(task.offsets).toEqual([...Array(end).keys()].filter((offset) => offset % 3 === at && offset >= 2 - at))
+  }
+})
+
+it('reads a partition once for the tasks that keep pace', async () => {
+  await using cluster = await startCluster({ topics: { events: {} } })
+  using opened = vi.spyOn(cluster.client, 'consumer')
+  const tasks = openTasks(cluster.client, 500, () => 0)
+  for (let end = 1; end <= 20; end++) {
+    await cluster.send('events', [{ value: '' }])
+    await Promise.all(tasks.map((task) => readUntil(task, end)))
+  }
+  expect(opened).toHaveBeenCalledTimes(1)
+  for (const { feed } of tasks) feed.close()
+})

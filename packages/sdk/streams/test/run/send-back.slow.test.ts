@@ -1,0 +1,151 @@
+import { type DeadLetter, json } from '@millrace/client'
+import { type App, count, type Stream, streams } from '@millrace/streams'
+import type { TestCluster } from '@millrace/testing'
+import { expect, it } from 'vitest'
+import { LOG } from './application.ts'
+import { start } from './partitions/counting.ts'
+import { startCluster } from './workers.ts'
+
+type Events = Stream<string | null, number>
+type Results = { to(topic: string): void }
+/** Returns its value, but throws for 2 while the application is broken. */
+type Fragile = (value: number) => number
+
+const topics = { events: { partitions: 2 } }
+
+function deduplicated(events: Events): Events {
+  return events.process('dedupe', {
+    state: { seen: json<number[]>() },
+    *onRecord(value, { state }) {
+      const seen = state.seen.get() ?? []
+      state.seen.set([...seen, value])
+      if (!seen.includes(value)) yield value
+    },
+  })
+}
+
+/** Each program gets the values 1 and 2 of one key. The list has the results of both. */
+const PROGRAMS: Readonly<Record<string, readonly [(events: Events, fragile: Fragile) => Results, number[]]>> = {
+  'the only step': [(events, fragile) => events.map(fragile), [1, 2]],
+  'a step after a deduplication': [(events, fragile) => deduplicated(events).map(fragile), [1, 2]],
+  'a step after a deduplication and a repartition': [
+    (events, fragile) => deduplicated(events).keyBy(String).repartition('moved').map(fragile),
+    [1, 2],
+  ],
+  'an asynchronous step': [(events, fragile) => deduplicated(events).mapAsync(async (value) => fragile(value)), [1, 2]],
+  'one of two branches': [
+    (events, fragile) => events.map((value) => -value).merge(events.map(fragile)),
+    [-2, -1, 1, 2],
+  ],
+  'some results of a flatMap': [
+    (events, fragile) => events.flatMap((value) => [0, value, value]).map(fragile),
+    [0, 0, 1, 1, 2, 2],
+  ],
+  'a function of an aggregated table': [
+    (events, fragile) =>
+      events
+        .aggregate('counts', { n: count() })
+        .map(({ n }) => fragile(n))
+        .changes()
+        .filter((n) => n !== null),
+    [1, 2],
+  ],
+  'the result of a window': [
+    (events, fragile) =>
+      events
+        .keyBy(() => 'all')
+        .window({ session: '1s' })
+        .aggregate('sessions', { n: count() }, { emit: 'onClose' })
+        .map(({ n }) => fragile(n)),
+    [2],
+  ],
+}
+
+async function readLetters({ client }: TestCluster): Promise<DeadLetter[]> {
+  const letters: DeadLetter[] = []
+  for await (const letter of client.deadLetters.read('dead')) letters.push(letter)
+  return letters
+}
+
+async function sendBack(cluster: TestCluster, from: number): Promise<void> {
+  const letters = await readLetters(cluster)
+  const { origin } = letters[from] as DeadLetter
+  const { sent } = await cluster.client.deadLetters.sendBack('dead', { origin: `${origin}` })
+  expect(sent).toBe(letters.length - from)
+}
+
+function appOf(build: (events: Events) => Results): App {
+  const app = streams('app', { idle: '200ms' })
+  build(app.stream('events', { value: json<number>() })).to('out')
+  return app
+}
+
+async function results(cluster: TestCluster): Promise<number[]> {
+  return (await cluster.records('out', { value: json<number>() }))
+    .map(({ value }) => value ?? Number.NaN)
+    .sort((a, b) => a - b)
+}
+
+it.each(Object.entries(PROGRAMS))(
+  'a dead letter of %s counts once when it is sent back',
+  async (_, [build, expected]) => {
+    await using cluster = await startCluster({ topics })
+    let isBroken = true
+    const fragile: Fragile = (value) => (isBroken && value === 2 ? expect.unreachable() : value)
+    await cluster.send(
+      'events',
+      [1, 2].map((value) => ({ key: 'ada', value })),
+    )
+    await using worker = await start(
+      cluster,
+      appOf((events) => build(events, fragile)),
+      { onError: { deadLetter: 'dead' } },
+    )
+    await cluster.records('dead', { count: 1 })
+    await sendBack(cluster, 0)
+    await cluster.records('dead', { count: 2 })
+    isBroken = false
+    await sendBack(cluster, 1)
+    await cluster.records('out', { count: expected.length })
+    await cluster.caughtUp('app')
+    await worker.close()
+    expect(await results(cluster)).toEqual(expected)
+    expect(await cluster.records('dead')).toHaveLength(2)
+  },
+)
+
+it('the dead letters of a record with many failures are not much longer than its rows', async () => {
+  await using cluster = await startCluster({ topics })
+  let isBroken = true
+  const items = Array.from({ length: 3000 }, (_, item) => item)
+  await cluster.send('events', [{ key: 'k'.repeat(10), value: `1${' '.repeat(50_000)}` }])
+  const app = appOf((events) => events.flatMap(() => items).map((item) => (isBroken ? expect.unreachable() : item)))
+  await using _ = await start(cluster, app, { onError: { deadLetter: 'dead' }, log: { ...LOG, warn: () => undefined } })
+  await cluster.caughtUp('app')
+  expect((await cluster.records('dead')).length).toBeLessThan(20)
+  isBroken = false
+  await sendBack(cluster, 0)
+  await expect.poll(() => results(cluster)).toEqual(items)
+})
+
+it('a dead letter waits for a version that has its step, and reaches no other', async () => {
+  await using cluster = await startCluster({ topics })
+  const run = (build: (events: Events) => Events) =>
+    start(
+      cluster,
+      appOf((events) => build(deduplicated(events))),
+      { onError: { deadLetter: 'dead' } },
+    )
+  await cluster.send('events', [{ key: 'ada', value: 1 }])
+  await using broken = await run((events) => events.filter(() => true).map<number>(() => expect.unreachable()))
+  await cluster.records('dead', { count: 1 })
+  await broken.close()
+  await using other = await run((events) => events.map((value) => -value))
+  await sendBack(cluster, 0)
+  await cluster.records('dead', { count: 2 })
+  expect((await readLetters(cluster))[1]?.message).toContain('this version does not have')
+  await other.close()
+  await using _ = await run((events) => events.filter(() => true).map((value) => value))
+  await sendBack(cluster, 1)
+  await expect.poll(() => results(cluster)).toEqual([1])
+})
