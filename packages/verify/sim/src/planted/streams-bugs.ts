@@ -22,7 +22,7 @@ export const STREAMS_BUGS: readonly PlantedBug[] = [
   ]),
   shownBy('global tables', 'a global table is not loaded in timestamp order', [
     `${RUN}/input/merged-partitions.ts`,
-    'isPlausible(timestamp, now) ? timestamp : -Infinity',
+    'timestamp <= now + MAX_AHEAD_MS ? timestamp : -Infinity',
     '0',
   ]),
   shownBy('grow-global-during-load', 'a global table that grew during its load is followed in fetch order', [
