@@ -65,7 +65,7 @@ test('no file has the erased person after the deadlines, and the others remain',
   const app = streams('directory')
   app.table('people', { value: text })
   const runUntil = async (key: string, value: string | undefined): Promise<void> => {
-    await using worker = await app.run({ ...cluster.connection, stateDir, strictGuards: true })
+    await using worker = await app.run({ ...cluster.connection, stateDir })
     await expect.poll(async () => (await worker.store('people').get(key)) ?? undefined, WAIT).toBe(value)
   }
 
