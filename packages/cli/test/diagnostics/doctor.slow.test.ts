@@ -1,7 +1,5 @@
-import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { streams } from '@millrace/streams'
 import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { describe, expect, it } from 'vitest'
 import { create, startTestWorker } from '../../../connect/connect/test/workers.ts'
@@ -39,21 +37,6 @@ describe('millrace doctor', () => {
     ])
   })
 
-  it.each([
-    [false, [/off for streams application copy,/]],
-    [true, [/^No running streams/]],
-  ])('lists what lacks strict guards (strict: %s)', async (strictGuards, messages) => {
-    await using cluster = await createTestCluster({ topics: { in: {}, out: {} } })
-    using state = mkdtempDisposableSync(join(tmpdir(), 'millrace-doctor-'))
-    const app = streams('copy')
-    app.stream('in').to('out')
-    await using _ = await app.run({ ...cluster.connection, stateDir: state.path, strictGuards })
-    const at = ['doctor', '--json', ...(await asMonitor(cluster))]
-    await expect
-      .poll(async () => jsonLines(await run(at)).filter(({ check }) => check === 'guards'))
-      .toMatchObject(messages.map((message) => ({ message: expect.stringMatching(message) })))
-  })
-
   it('lists the connectors that a strict worker runs without strict guards', async () => {
     await using cluster = await createTestCluster()
     await using worker = await startTestWorker(cluster, { properties: { 'strict.guards.enable': 'true' } })
@@ -61,7 +44,7 @@ describe('millrace doctor', () => {
     const guards = async () => jsonLines(await run(at)).filter(({ check }) => check === 'guards')
     const notes = { 'connector.class': 'file-source', file: join(tmpdir(), 'millrace-absent'), topic: 'notes' }
     await create(worker, 'strict', notes)
-    await expect.poll(guards).toMatchObject([{ message: expect.stringMatching(/^No running streams/) }])
+    await expect.poll(guards).toMatchObject([{ message: expect.stringMatching(/^No running connector/) }])
     await create(worker, 'lenient', { ...notes, 'strict.guards.enable': 'false' })
     await expect.poll(guards).toMatchObject([{ message: expect.stringMatching(/off for connector lenient,/) }])
   })

@@ -5,30 +5,27 @@ import { type CheckResult, orOk } from './check-result.ts'
 
 const SETTING = 'strict.guards.enable'
 
-/** What a streams or Connect worker tells its group about its guards.  */
+/** What a Connect worker tells its group about its guards. */
 interface WorkerGuards {
-  readonly strict?: boolean
   /** The connectors without strict guards. */
   readonly lenient?: readonly string[]
 }
 
-/** Lists the running streams applications and connectors that only warn where data can be lost. */
+/** Lists the running connectors that only warn where data can be lost. */
 export async function checkGuards(admin: Admin): Promise<readonly CheckResult[]> {
   const ids = (await admin.groups.list({ describableOnly: true }))
-    .filter(({ protocolType, type }) => ['streams', 'connect'].includes(protocolType) && type !== 'streams')
+    .filter(({ protocolType }) => protocolType === 'connect')
     .map(({ groupId }) => groupId)
   const groups = ids.length === 0 ? [] : await admin.groups.describe(ids, { raw: true })
   return orOk(
     'guards',
     groups.flatMap(checkWorkers),
-    'No running streams application or connector lacks strict guards.',
+    'No running connector lacks strict guards.',
   )
 }
 
 function checkWorkers({ groupId, protocolType, members }: GroupDescription): readonly CheckResult[] {
   const workers = members.map(readGuards)
-  if (workers.some(({ strict }) => strict === false))
-    return lenient('streams application', [groupId], 'Run it with strictGuards: true.')
   const connectors = [...new Set(workers.flatMap((worker) => worker.lenient ?? []))]
   if (connectors.length > 0)
     return lenient(
@@ -36,7 +33,7 @@ function checkWorkers({ groupId, protocolType, members }: GroupDescription): rea
       connectors,
       `Set ${SETTING}=true for the workers of group ${groupId}, and do not override it.`,
     )
-  if (workers.every((worker) => (worker.strict ?? worker.lenient) !== undefined)) return []
+  if (workers.every((worker) => worker.lenient !== undefined)) return []
   const message = `Not checked: the ${protocolType} workers of group ${groupId} are rebalancing, or do not report their guards.`
   return [{ check: 'guards', severity: 'warning', message, fix: null }]
 }
