@@ -10,6 +10,7 @@ const INTERNAL = [
     .describe('json')
     .internalTopics.map(({ name }) => name),
   'surge-topology',
+  'surge-topology-late',
   'surge-topology-offsets',
 ]
 const PARTITIONS = 6

@@ -4,7 +4,7 @@ export const FOLLOWED_ELSEWHERE: Readonly<Record<string, string>> = {
   'Give the new step the records of X': 'a new join with a table of %i partitions makes no record late',
   'Name its message with the option': 'a rename in the message that the format now names',
   'To keep all these rows': 'deletes no row that retention may have removed',
-  'Rename X and the stateful steps after it': 'a released join that misses rows is reported until it is renamed',
+  'Rename X and the stateful steps after it': 'a released join that misses rows is refused until it is renamed',
   'Remove the option partitioner from X': 'stops the worker, which continues without the declaration',
   'Declare it for all of them': 'joins inputs per partition only if all of them say so',
   'No hash of its keys explains': 'that no hash explains continues only per partition',

@@ -60,7 +60,7 @@ function* lostMatches(run: Run, { name, inputs, within }: Flow): Generator<strin
   const late = new Set(lateIds(run, name))
   const matched = new Set(run.read(`out-${name}`).flatMap(({ value }) => value?.of ?? []))
   const [lefts = [], rights = []] = inputs.map((input) =>
-    run.read(`out-${input.name}`).filter(({ key, value }) => key !== null && !late.has(value?.id)),
+    run.read(`out-${input.name}`).filter(({ key, value }) => key !== null && value !== null && !late.has(value.id)),
   )
   for (const left of lefts)
     for (const right of rights) {
@@ -146,9 +146,10 @@ export const LAWS: Readonly<Record<string, Law>> = {
       const found = accountedIds(run, name)
       const missing = keeps
         .flatMap((input) => run.read(`out-${input.name}`))
-        .filter(({ value }) => !found.has(value?.id))
-      const { late: _, withoutPartner = 0, ...skips } = run.worker.counters(name)
-      const counted = Object.values(skips).reduce((sum, count) => sum + count, flow.within ? 0 : withoutPartner)
+        .filter(({ value }) => value !== null && !found.has(value.id))
+      const { late: _, withoutValue: __, withoutPartner = 0, ...skips } = run.worker.counters(name)
+      const failed = run.keyless.filter(({ step }) => step === name).length
+      const counted = Object.values(skips).reduce((sum, count) => sum + count, failed + (flow.within ? 0 : withoutPartner))
       if (missing.length > counted) yield `${name}: ${missing.length - counted} records vanish, as ${missing[0]?.text}`
       yield* lostMatches(run, flow)
       yield* uncountedRecords(run, flow)
@@ -246,7 +247,7 @@ export const LAWS: Readonly<Record<string, Law>> = {
     yield* compare(exactFlows(program), await new Run(program, CACHED).finish(input), restarted)
   },
 
-  async *'with strict guards, a value keeps its type in the state or is refused'(program) {
+  async *'a value keeps its type in the state'(program) {
     const odd = program.random.pick([new Date(0), new Set([1]), new Map([[1, 2]]), Number.NaN, -Infinity])
     const { data } = program.stream()
     const values = data.map(({ x }) => ({ field: x === 0 ? odd : x }))
@@ -263,9 +264,7 @@ export const LAWS: Readonly<Record<string, Law>> = {
     const cached = await new Run(program, CACHED).finish(input)
     const seen = (of: Run): string[] => of.read('seen').map((result) => result.text)
     yield* differences('odd', seen(cached), seen(run))
-    // JSON does not preserve the field `raw` either.
-    for (const { message } of run.errors)
-      if (!/store odd|field raw/.test(message)) yield `a valid record fails: ${message}`
+    for (const { message } of run.errors) yield `a valid record fails: ${message}`
   },
 
   async *'a lookup finds what the table has emitted'(program) {

@@ -51,13 +51,16 @@ export function drawInput(
 export class Run {
   readonly worker: MemoryWorker
   readonly errors: StepError[] = []
+  /** The errors of records without a key, which `errors` leaves out. */
+  readonly keyless: StepError[] = []
   /** The buffers of which the input records are small parts, as they are of fetched batches. */
   readonly batches = new Set<ArrayBufferLike>()
   private readonly restarts: boolean
 
   constructor({ app }: Program, { partitions = 1, cacheBytes = 0, restarts = false } = {}) {
     const topology = withSortedKeys(app.topology())
-    const failed = (error: StepError): void => void this.errors.push(error)
+    const isKeyless = ({ record, message }: StepError): boolean => record?.key === null && message.includes('has no key')
+    const failed = (error: StepError): void => void (isKeyless(error) ? this.keyless : this.errors).push(error)
     this.worker = new MemoryWorker({
       topology,
       partitions,

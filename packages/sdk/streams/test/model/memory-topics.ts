@@ -119,7 +119,7 @@ export class MemoryTopics {
     const deliver = (): void => {
       for (const [resolve, hasMore] of waiting) if (hasMore() && waiting.delete(resolve)) resolve()
     }
-    return { client: { consumer, admin } as unknown as Client, deliver }
+    return { client: { consumer, admin, cachedMetadata: () => null } as unknown as Client, deliver }
   }
 
   private validate({ topic, key, value, timestamp }: CommitRecord): void {

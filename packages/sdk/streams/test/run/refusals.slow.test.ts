@@ -144,6 +144,6 @@ it('keeps reading its input even if timers are always due', async () => {
   })
   await using _ = await startWorker(cluster, app, { stateDir: await stateFolder() })
   await expect.poll(() => fired).toBeGreaterThan(3)
-  await cluster.send('in', [{ value: '2' }])
+  await cluster.send('in', [{ key: 'a', value: '2' }])
   expect(await cluster.records('out', { count: 4, ...LONG_WAIT })).toHaveLength(4)
 })

@@ -75,13 +75,13 @@ it.each([
   expect((await cluster.records('copies', { count: 2 })).slice(0, 2).map(({ value }) => value)).toEqual(copies)
 })
 
-it('with strict guards, only the record fails whose value the state would change', async () => {
+it('only the record fails whose value the state cannot hold', async () => {
   const records = ['1', 'tea', '2'].map((value) => ({ ...ORDER, value }))
   await using cluster = await startCluster({ topics: { orders: { records } }, timeoutMs: 60_000 })
   const app = streams('shop')
   app
     .stream('orders')
-    .aggregate('amounts', { all: collect((value) => Number(Buffer.from(value).toString())) })
+    .aggregate('amounts', { all: collect((value) => Number(Buffer.from(value).toString()) || /no number/) })
     .to('out')
   const options = { stateDir: await stateFolder(), onError: { deadLetter: 'failed' }, log: LOG }
   await using _ = await startWorker(cluster, app, options)

@@ -169,6 +169,8 @@ async function choose(deps: PlanDeps, facts: Facts): Promise<KeyFunction | Millr
       (declared === 'custom') === (candidate.partitioner === 'custom'),
   )
   const names = formatList(topicsOf(group))
+  // No function suits the different key formats of a join that an earlier release has started. `findMisaligned` says so.
+  if (candidates.length === 0 && declared !== 'custom' && topology.bypassed?.length) return own
   if (candidates.length === 0)
     return refusal(
       `${topology.name} joins ${names}, but not all of its inputs have the partitioner 'custom'.`,

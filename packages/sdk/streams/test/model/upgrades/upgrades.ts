@@ -106,7 +106,7 @@ class Upgrades {
     this.options = options
     this.changesInputs = seed % 2 === 0
     const registry = schemaRegistry({ url: cluster.registry, connection: cluster.connection })
-    this.formats = SCHEMAS.map((schema) => registry.avro<Item>({ schema }))
+    this.formats = SCHEMAS.map((schema) => registry.avro<Item>({ schema, unknownFields: 'ignore' }))
     this.version = { ...firstVersion(this.random), ...(options.release && { readsHeaders: false }) }
   }
 

@@ -3,6 +3,7 @@ import { type App, count, type Stream, streams } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { readCommitMetadata, encodeMetadata, readWatermarks } from '../../../src/run/resume/offset-metadata.ts'
+import { LOG } from '../application.ts'
 import { startCluster, startWorker, stateFolder } from '../workers.ts'
 
 // Tests what happens when an operator sets the group's offsets while no worker is running.
@@ -125,13 +126,15 @@ it('keeps its state on a new disk when its only input is recreated, if allowed t
   expect((await results(cluster, 3)).at(-1)).toBe('{"n":3}')
 })
 
-it('refuses to continue after a changelog was deleted, until the step is renamed', async () => {
+it('waits after a changelog was deleted, until the step is renamed', async () => {
   await using cluster = await startCluster({ topics: { orders: { records: [order, order] } } })
   const stateDir = await stateFolder()
   await runUntil(cluster, 2, stateDir)
   await cluster.client.admin.deleteTopic('shop-totals-changelog')
   await cluster.send('orders', [order])
-  expect(await outcomeOf(cluster, stateDir, 2)).toContain('A changelog of totals was deleted')
+  await using waiting = await startWorker(cluster, totals(), { stateDir, log: LOG })
+  await expect.poll(() => waiting.health().reason).toContain('shop-totals-changelog')
+  await waiting.close()
   await using _ = await startWorker(cluster, totals('again'), { stateDir, dropState: ['totals'] })
   expect((await results(cluster, 3)).at(-1)).toBe('{"n":1}')
 })
@@ -189,8 +192,8 @@ it('refuses an input that was recreated with fewer partitions than the state has
   app.stream('orders').aggregate('totals', { n: count() }).to('out')
   const options = { stateDir: await stateFolder(), onOutOfRange: 'earliest' } as const
   await using first = await startWorker(cluster, app, options)
-  await cluster.send('orders', [{ key: 'a', value: 'tea', partition: 0 }])
-  await cluster.records('out', { count: 1 })
+  await cluster.send('orders', Array.from('abcdef', (key) => ({ key, value: 'tea' })))
+  await cluster.records('out', { count: 6 })
   await first.close()
   await cluster.client.admin.deleteTopic('orders')
   await cluster.client.admin.createTopic({ name: 'orders', partitions: 1 })

@@ -74,7 +74,8 @@ it('a worker whose input grows while it loads a global table joins its group onl
   }
   await using worker = await startWorker(cluster, shop({ ...text, prepareDecode }), { stateDir: await stateFolder() })
   expect(hasJoined).toBe(false)
-  await expect.poll(() => worker.tasks).toMatchObject([{ state: 'running' }, { state: 'running' }])
+  await expect.poll(() => worker.tasks).toMatchObject([{ state: 'running' }])
+  expect((await worker.metrics()).tasks[0]?.inputs).toHaveLength(2)
 })
 
 it('a global table that returns after a version without it is rebuilt, because its tombstones may be gone', async () => {

@@ -19,9 +19,9 @@ function shop({ name = 'named', isGlobal = false, byValue = true, key = text } =
   return app
 }
 
-function startShop(): Promise<TestCluster> {
-  const users = { partitions: 2, records: USERS.map((key) => ({ key, value: key })) }
-  return startCluster({ topics: { orders: { partitions: 2 }, users }, secured: true, timeoutMs: 60_000 })
+function startShop(partitions = 2): Promise<TestCluster> {
+  const users = { partitions, records: USERS.map((key) => ({ key, value: key })) }
+  return startCluster({ topics: { orders: { partitions }, users }, secured: true, timeoutMs: 60_000 })
 }
 
 /** Runs a version until it has joined one order of each user, and returns these results. */
@@ -47,10 +47,17 @@ it.each([
   ['the same key format', text],
   ['equivalent key formats', { ...text }],
 ])('a join of %s is repartitioned if it gets the option key after the upgrade', async (_, key) => {
-  await using cluster = await startShop()
+  await using cluster = await startShop(key === text ? 2 : 1)
   await runReleased(cluster, shop({ byValue: false }))
   await run(cluster, shop({ byValue: false, key }))
   expect(await run(cluster, shop({ key }))).toEqual(JOINED)
+})
+
+it('a released join of key formats that may differ is refused on several partitions', async () => {
+  await using cluster = await startShop()
+  await runReleased(cluster, shop({ byValue: false }))
+  await expect(run(cluster, shop({ byValue: false, key: { ...text } }))).rejects.toThrow('named may miss rows')
+  await run(cluster, shop({ byValue: false }))
 })
 
 it('a join is repartitioned if the upgrade replaces its global table with a table', async () => {
@@ -59,16 +66,16 @@ it('a join is repartitioned if the upgrade replaces its global table with a tabl
   expect(await run(cluster, shop())).toEqual(JOINED)
 })
 
-it('a released join that misses rows is reported until it is renamed', async () => {
+it('a released join that misses rows is refused until it is renamed', async () => {
   await using cluster = await startShop()
   await runReleased(cluster, shop({ byValue: false }))
-  expect(await run(cluster, shop())).not.toEqual(JOINED)
-  expect(await shop().check({ client: cluster.client })).toMatchObject({ warnings: [{ step: 'named' }] })
+  await expect(run(cluster, shop())).rejects.toThrow('named may miss rows')
+  expect(await shop().check({ client: cluster.client })).toMatchObject({ refusals: [{ step: 'named' }] })
   expect(await run(cluster, shop({ name: 'renamed' }))).toEqual(JOINED)
 })
 
 it('a worker with a released join keeps its version if it restarts during a rollout', async () => {
-  await using cluster = await startShop()
+  await using cluster = await startShop(1)
   const [old, next] = [shop({ byValue: false, key: { ...text } }), shop({ byValue: false, name: 'renamed' })]
   await runReleased(cluster, shop({ byValue: false }))
   const start = async (app: App) => startWorker(cluster, app, { stateDir: await stateFolder(), log: LOG })
