@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { type Logger, MillraceError } from '@millrace/base'
 import type { Client, NewOffset, TopicMetadata } from '@millrace/client'
 import { describe } from '../../graph/describe.ts'
+import { findMisaligned } from '../../graph/detours.ts'
 import { formatList } from '../../graph/difference.ts'
 import { Lineage } from '../../graph/lineage.ts'
 import type { SourceNode } from '../../graph/node.ts'
@@ -160,6 +161,9 @@ async function choose(deps: PlanDeps, facts: Facts): Promise<KeyFunction | Millr
   // Without state, only an encoding that needs no key format is safe from a later change of that format.
   const usual = encoding === 'decoded' && group.steps.length === 0 ? {} : canonicalEncoding(source.key)
   const own: KeyFunction = { partitions: limit, partitioner: declared ?? 'murmur2', ...usual }
+  // Such a join is refused under any placement, with advice of its own.
+  const misaligned = findMisaligned(topology, new Map(topicsOf(group).map((topic) => [topic, limit])))
+  if (group.steps.some(({ name }) => misaligned.some(({ step }) => step === name))) return own
   const known = members.flatMap(({ before }) => (before ? [keyFunctionOf(before)] : []))
   const released = await releasedFunctions(client, { topology, group, sizes, limit, members })
   const candidates = [...known, ...released, own].filter(
@@ -169,8 +173,6 @@ async function choose(deps: PlanDeps, facts: Facts): Promise<KeyFunction | Millr
       (declared === 'custom') === (candidate.partitioner === 'custom'),
   )
   const names = formatList(topicsOf(group))
-  // No function suits the different key formats of a join that an earlier release has started. `findMisaligned` says so.
-  if (candidates.length === 0 && declared !== 'custom' && topology.bypassed?.length) return own
   if (candidates.length === 0)
     return refusal(
       `${topology.name} joins ${names}, but not all of its inputs have the partitioner 'custom'.`,
