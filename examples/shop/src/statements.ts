@@ -5,7 +5,7 @@ import { client, variable } from './services/environment.ts'
 
 const app = streams('statements')
 
-// The state is partitioned like `deposits`, whose key is the account. It stays right when that topic gets partitions.
+// The state is kept by the key of `deposits`, which is the account. It stays right when that topic gets partitions.
 app
   .stream('deposits', { value: json<{ cents: number }>() })
   .aggregate('accounts', { deposits: count(), cents: sum((deposit) => deposit.cents) })
