@@ -17,11 +17,7 @@ export async function checkGuards(admin: Admin): Promise<readonly CheckResult[]>
     .filter(({ protocolType }) => protocolType === 'connect')
     .map(({ groupId }) => groupId)
   const groups = ids.length === 0 ? [] : await admin.groups.describe(ids, { raw: true })
-  return orOk(
-    'guards',
-    groups.flatMap(checkWorkers),
-    'No running connector lacks strict guards.',
-  )
+  return orOk('guards', groups.flatMap(checkWorkers), 'No running connector lacks strict guards.')
 }
 
 function checkWorkers({ groupId, protocolType, members }: GroupDescription): readonly CheckResult[] {
