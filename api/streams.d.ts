@@ -132,6 +132,10 @@ export interface InputMetrics {
   readonly eventTime: number | null;
 }
 
+export interface InputOptions<K, V> extends TableOptions<K, V> {
+  readonly partitioner?: Partitioner;
+}
+
 export interface InternalTopic {
   readonly name: string;
   readonly kind: 'repartition' | 'changelog';
@@ -152,13 +156,15 @@ export interface KeyTimers {
   clear(name: string): void;
 }
 
-export declare function max<V, T extends number | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null>;
+export declare function max<V, T extends number | bigint | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null>;
 
-export declare function min<V, T extends number | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null>;
+export declare function min<V, T extends number | bigint | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null>;
 
-export interface NamedTableOptions<K, V> extends TableOptions<K, V> {
+export interface NamedTableOptions<K, V> extends InputOptions<K, V> {
   readonly name?: string;
 }
+
+export type Partitioner = 'murmur2' | 'crc32' | 'fnv1a' | 'kafkajs-legacy' | 'custom';
 
 export interface PredictOptions extends AsyncOptions {
   readonly maxBatch?: number;
@@ -212,6 +218,7 @@ export interface RunOptions extends StreamsConnection {
   };
   readonly onOutOfRange?: 'fail' | 'earliest' | 'latest';
   readonly dropState?: readonly string[];
+  readonly keepRows?: readonly string[];
   readonly strictGuards?: boolean;
   readonly standbys?: number;
   readonly snapshots?: SnapshotOptions;
@@ -310,8 +317,9 @@ export interface StreamJoinOptions<Kind extends JoinKind> {
   readonly kind?: Kind;
 }
 
-export interface StreamOptions<K, V> extends TableOptions<K, V> {
+export interface StreamOptions<K, V> extends InputOptions<K, V> {
   readonly at?: 'timestamp' | 'arrival' | ((value: V, headers: readonly RecordHeader[]) => Date | number);
+  readonly tombstones?: 'forward' | 'skip';
 }
 
 export interface StreamRecord<K = unknown, V = unknown> {
@@ -506,6 +514,15 @@ type Input = unknown;
 
 type JoinKind = 'inner' | 'left' | 'outer';
 
+interface KeyFunction {
+  readonly partitions: number;
+  readonly partitioner: Partitioner;
+  readonly encoding?: 'json' | 'decoded' | number;
+  readonly fields?: unknown;
+  readonly isSpaced?: boolean;
+  readonly isAscii?: boolean;
+}
+
 type KeyOption<K> = {
   readonly key: Format<K>;
 };
@@ -541,18 +558,9 @@ interface NodeDescription {
   readonly detour?: Detour;
 }
 
-type Partitioner = (typeof PARTITIONERS)[number];
-
-declare const PARTITIONERS: readonly ['murmur2', 'crc32', 'fnv1a', 'kafkajs-legacy'];
-
-interface Placement {
-  readonly partitions: number;
-  readonly partitioner?: Partitioner | 'unknown';
-  readonly encoding?: number | 'json';
-  readonly fields?: unknown;
-  readonly isScattered?: boolean;
-  readonly isForOrder?: boolean;
-  readonly isProvisional?: boolean;
+interface Placement extends KeyFunction {
+  readonly generation?: number;
+  readonly isDeclared?: boolean;
 }
 
 type ProgramClock = 'event' | 'wall';

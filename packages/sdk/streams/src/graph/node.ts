@@ -40,10 +40,10 @@ export type TimestampExtractor =
   | ((value: unknown, headers: readonly RecordHeader[]) => number | Date)
 
 /** The hash functions of Java, librdkafka, Sarama and KafkaJS 1. */
-export const HASHES = ['murmur2', 'crc32', 'fnv1a', 'kafkajs-legacy'] as const
+export const HASHES: readonly Partitioner[] = ['murmur2', 'crc32', 'fnv1a', 'kafkajs-legacy']
 
 /** How producers choose the partition of a key. With `custom`, a key belongs to whichever partition they choose. */
-export type Partitioner = (typeof HASHES)[number] | 'custom'
+export type Partitioner = 'murmur2' | 'crc32' | 'fnv1a' | 'kafkajs-legacy' | 'custom'
 
 export interface SourceNode {
   readonly kind: 'source'

@@ -17,8 +17,9 @@ export interface KeyFunction {
   readonly encoding?: 'json' | 'decoded' | number
   /** A key with null for each value, if the fields are hashed in its order instead. */
   readonly fields?: unknown
-  /** Whether JSON is hashed as Python writes it, with spaces after separators and with only ASCII characters. */
+  /** Whether JSON is hashed with spaces after its separators, as Python writes it. */
   readonly isSpaced?: boolean
+  /** Whether JSON is hashed with escapes for all characters outside ASCII. */
   readonly isAscii?: boolean
 }
 

@@ -17,11 +17,11 @@ export class StepError extends Error {
   /** The input record that led to the error, or null if a timer did. */
   readonly input: ConsumedRecord | null
   /** The index of the input on which the step has received `record`, if that call failed. @internal */
-  readonly side: number | undefined
+  side: number | undefined
 
   constructor(
     step: string,
-    { record, input, side }: { record: StreamRecord | null; input: ConsumedRecord | null; side?: number | undefined },
+    { record, input }: { record: StreamRecord | null; input: ConsumedRecord | null },
     cause: unknown,
   ) {
     const location = input === null ? '' : `, topic ${input.topic} partition ${input.partition} offset ${input.offset}`
@@ -29,7 +29,6 @@ export class StepError extends Error {
     this.step = step
     this.record = record
     this.input = input
-    this.side = side
   }
 }
 
@@ -57,7 +56,7 @@ export class StepErrors {
   fail(step: string, record: StreamRecord | null, error: unknown, side?: number): void {
     if (this.stop === null)
       try {
-        return this.decide(new StepError(step, { record, input: this.input, side }, error))
+        return this.decide(Object.assign(new StepError(step, { record, input: this.input }, error), { side }))
       } catch (thrown) {
         this.stop = { error: thrown }
       }

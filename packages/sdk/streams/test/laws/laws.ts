@@ -149,7 +149,10 @@ export const LAWS: Readonly<Record<string, Law>> = {
         .filter(({ value }) => value !== null && !found.has(value.id))
       const { late: _, withoutValue: __, withoutPartner = 0, ...skips } = run.worker.counters(name)
       const failed = run.keyless.filter(({ step }) => step === name).length
-      const counted = Object.values(skips).reduce((sum, count) => sum + count, failed + (flow.within ? 0 : withoutPartner))
+      const counted = Object.values(skips).reduce(
+        (sum, count) => sum + count,
+        failed + (flow.within ? 0 : withoutPartner),
+      )
       if (missing.length > counted) yield `${name}: ${missing.length - counted} records vanish, as ${missing[0]?.text}`
       yield* lostMatches(run, flow)
       yield* uncountedRecords(run, flow)

@@ -59,7 +59,8 @@ export class Run {
 
   constructor({ app }: Program, { partitions = 1, cacheBytes = 0, restarts = false } = {}) {
     const topology = withSortedKeys(app.topology())
-    const isKeyless = ({ record, message }: StepError): boolean => record?.key === null && message.includes('has no key')
+    const isKeyless = ({ record, message }: StepError): boolean =>
+      record?.key === null && message.includes('has no key')
     const failed = (error: StepError): void => void (isKeyless(error) ? this.keyless : this.errors).push(error)
     this.worker = new MemoryWorker({
       topology,

@@ -192,7 +192,10 @@ it('refuses an input that was recreated with fewer partitions than the state has
   app.stream('orders').aggregate('totals', { n: count() }).to('out')
   const options = { stateDir: await stateFolder(), onOutOfRange: 'earliest' } as const
   await using first = await startWorker(cluster, app, options)
-  await cluster.send('orders', Array.from('abcdef', (key) => ({ key, value: 'tea' })))
+  await cluster.send(
+    'orders',
+    Array.from('abcdef', (key) => ({ key, value: 'tea' })),
+  )
   await cluster.records('out', { count: 6 })
   await first.close()
   await cluster.client.admin.deleteTopic('orders')
