@@ -97,8 +97,9 @@ describe.each(Object.keys(KEYS) as Version['keys'][])('state by keys in %s', (ke
     await cluster.client.admin.createPartitions('events', 5)
     await send(cluster, 'b', [keys, 'crc32', 5])
     await send(cluster, 'c', [keys, (id) => id % 5, 5])
-    await using _ = await run(cluster, collecting(PRESENT, { keys }))
+    await using second = await run(cluster, collecting(PRESENT, { keys }))
     await expectValues(cluster, 'abc')
+    expect(second.tasks).toHaveLength(3)
   })
 
   it('continues from a scattered topic in which one task lags', async () => {

@@ -39,7 +39,8 @@ export function placementOf(placements: TopicPlacements | undefined, topic: stri
   return placements !== undefined && Object.hasOwn(placements, topic) ? placements[topic] : undefined
 }
 
-export function keyFunctionOf({ generation: _, isDeclared: __, ...keyFunction }: Placement): KeyFunction {
+export function keyFunctionOf(placement: Placement): KeyFunction {
+  const { generation: _, isDeclared: __, ...keyFunction } = placement
   return keyFunction
 }
 

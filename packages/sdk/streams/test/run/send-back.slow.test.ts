@@ -13,6 +13,10 @@ type Fragile = (value: number) => number
 
 const topics = { events: { partitions: 2 } }
 
+function fail(): never {
+  throw new Error('broken')
+}
+
 function deduplicated(events: Events): Events {
   return events.process('dedupe', {
     state: { seen: json<number[]>() },
@@ -91,7 +95,7 @@ it.each(Object.entries(PROGRAMS))(
   async (_, [build, expected]) => {
     await using cluster = await startCluster({ topics })
     let isBroken = true
-    const fragile: Fragile = (value) => (isBroken && value === 2 ? expect.unreachable() : value)
+    const fragile: Fragile = (value) => (isBroken && value === 2 ? fail() : value)
     await cluster.send(
       'events',
       [1, 2].map((value) => ({ key: 'ada', value })),
@@ -119,7 +123,7 @@ it('the dead letters of a record with many failures are not much longer than its
   let isBroken = true
   const items = Array.from({ length: 3000 }, (_, item) => item)
   await cluster.send('events', [{ key: 'k'.repeat(10), value: `1${' '.repeat(50_000)}` }])
-  const app = appOf((events) => events.flatMap(() => items).map((item) => (isBroken ? expect.unreachable() : item)))
+  const app = appOf((events) => events.flatMap(() => items).map((item) => (isBroken ? fail() : item)))
   await using _ = await start(cluster, app, { onError: { deadLetter: 'dead' }, log: { ...LOG, warn: () => undefined } })
   await cluster.caughtUp('app')
   expect((await cluster.records('dead')).length).toBeLessThan(20)
@@ -137,7 +141,7 @@ it('a dead letter waits for a version that has its step, and reaches no other', 
       { onError: { deadLetter: 'dead' } },
     )
   await cluster.send('events', [{ key: 'ada', value: 1 }])
-  await using broken = await run((events) => events.filter(() => true).map<number>(() => expect.unreachable()))
+  await using broken = await run((events) => events.filter(() => true).map<number>(fail))
   await cluster.records('dead', { count: 1 })
   await broken.close()
   await using other = await run((events) => events.map((value) => -value))

@@ -190,7 +190,8 @@ it.each(Object.keys(CLOSING) as (keyof typeof CLOSING)[])(
   (kind) => {
     const app = streams('counting', { idle: '30s' })
     const input = app.stream('in', { value: json<number>() }) as Stream<string, number>
-    input.window(CLOSING[kind]).aggregate('counts', { n: count() }, { emit: 'onClose' }).to('out')
+    const counted = input.filter((value, { key }) => key !== 'b' || value > 0)
+    counted.window(CLOSING[kind]).aggregate('counts', { n: count() }, { emit: 'onClose' }).to('out')
     const driver = testDriver(app)
     send(driver, 0)
     driver.advance('5d')
@@ -205,7 +206,7 @@ it.each(Object.keys(CLOSING) as (keyof typeof CLOSING)[])(
     driver.topic('in').send({ key: 'b', value: 1, timestamp: START })
     driver.advance('2d')
     expect(counts(driver)).toEqual(closed)
-    driver.topic('in').send({ key: 'b', value: null })
+    driver.topic('in').send({ key: 'b', value: 0 })
     expect(driver.store('counts').entries()).toEqual([])
     expect(driver.store('counts-timers').entries()).toMatchObject([{ key: { key: 'watermark' } }])
   },

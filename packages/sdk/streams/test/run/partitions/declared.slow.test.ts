@@ -30,7 +30,7 @@ it.each([
     await expect(first.finished).rejects.toMatchObject({
       fix: expect.stringContaining('Remove the option partitioner'),
     })
-    if (cause === 'growth') expect(await results(cluster)).toEqual(each('a'))
+    expect(await results(cluster)).toEqual(each(expect.stringMatching(cause === 'growth' ? /^a$/ : /^a/)))
     await using _ = await start(cluster, collecting())
     await cluster.caughtUp('app')
     // A task that reads its own partition cannot know of a stray key in another, so it may have gone ahead.
