@@ -83,7 +83,7 @@ async function run(cluster: TestCluster, app: streams.App): Promise<streams.Work
 /** Waits until each ID has got exactly one result for each of these values. */
 async function expectValues(cluster: TestCluster, values: string): Promise<void> {
   const wanted = IDS.flatMap((id) => Array.from(values, (_, at) => `${id} ${values.slice(0, at + 1)}`))
-  const found = async () => (await cluster.records('out')).map(({ value }) => value).toSorted()
+  const found = async () => (await cluster.records('out')).map(({ value }) => `${value}`).toSorted()
   await expect.poll(found, { timeout: 120_000, interval: 200 }).toEqual(wanted.toSorted())
 }
 

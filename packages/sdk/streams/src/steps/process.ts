@@ -10,6 +10,7 @@ import {
   timerRow,
 } from '../row.ts'
 import { requireKey, type StepContext } from '../task/step-context.ts'
+import { emitResults } from '../task/step-error.ts'
 import type { Store } from '../task/store.ts'
 import type { Timers } from '../task/timers.ts'
 import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
@@ -165,7 +166,7 @@ export class ProcessOperator implements ProcessContext {
     this.enter(row.key, row)
     for (const store of this.stores) store.expire(row.key, row.timestamp)
     try {
-      this.emitAll(this.step.onRecord(row.value, this))
+      this.emitAll(this.step.onRecord(row.value, this), row)
     } finally {
       this.checkState(row)
     }
@@ -203,11 +204,11 @@ export class ProcessOperator implements ProcessContext {
     this.bytes = bytes
   }
 
-  private emitAll(values: Iterable<unknown> | void): void {
+  private emitAll(values: Iterable<unknown> | void, row?: Row): void {
     if (values === undefined) return
     refusePromise(values, 'the result')
     const { key, timestamp, headers, value: own, bytes } = this
-    for (const value of values) this.emit(new Row(key, value, { timestamp, headers, value: own, bytes }))
+    emitResults(row, values, (value) => this.emit(new Row(key, value, { timestamp, headers, value: own, bytes })))
   }
 
   /**

@@ -6,7 +6,7 @@ import type { Input, Node, SourceNode } from '../graph/node.ts'
 import { inputsOf, type SubTopology, type Topology } from '../graph/topology.ts'
 import { decodeTyped, encodeTyped } from '../json/typed-json.ts'
 import { Row, type StreamRecord } from '../row.ts'
-import type { StepError } from './step-error.ts'
+import { PARTLY_EMITTED, type StepError } from './step-error.ts'
 
 /** Where a record continues when it is sent back. */
 export interface Redelivery extends Pick<StreamRecord, 'timestamp'> {
@@ -95,17 +95,17 @@ export function planRedelivery(
     node: addressOf(subTopology, target),
     timestamp: (record ?? input)?.timestamp ?? 0,
   })
-  // Writing a row of a table again has the effect of writing it once.
-  const otherwise = sources.length > 0 && sources.every(({ role }) => role === 'table') ? 'as it is' : null
-  if (node === undefined) return otherwise
+  if (node === undefined || (record !== null && PARTLY_EMITTED.has(record))) return null
   if (node.kind === 'source' && isTableChange(topology, node)) return null
-  if (sources.length === 1 && isOnlyReader(subTopology, node, sources[0] as SourceNode)) return 'as it is'
-  if (node.kind === 'source') return at(node)
   // A step with two inputs reports a failed pair after it has stored the record.
-  const side =
-    error.side ??
-    (input !== null && (node.inputs.length === 1 || (node.kind === 'step' && node.type === 'asOf')) ? 0 : undefined)
-  if (side === undefined || !(record instanceof Row)) return otherwise
+  const isWhole = input !== null && (inputsOf(node).length <= 1 || (node.kind === 'step' && node.type === 'asOf'))
+  const side = error.side ?? (isWhole ? 0 : undefined)
+  if (side === undefined) return null
+  if (sources.length === 1 && isOnlyReader(subTopology, node, sources[0] as SourceNode)) return 'as it is'
+  // In the topic of a table, the record would replace the later values of its key.
+  if (sources.some(({ role }) => role === 'table')) return null
+  if (node.kind === 'source') return at(node)
+  if (!(record instanceof Row)) return null
   const { key, value, headers } = record
   let [reader, index, from]: [Node, number, Node | undefined] = [node, side, named(node.inputs[side]?.node)]
   if (from === undefined || !isTableChange(topology, from))
@@ -116,7 +116,7 @@ export function planRedelivery(
   )
     [reader, index, from] = [from, 0, named(from.inputs[0]?.node)]
   const store = from?.kind === 'step' ? from.stores.find(({ role }) => role === 'table') : undefined
-  if (store === undefined || (store.topic !== undefined && otherwise !== null)) return otherwise
+  if (store === undefined) return null
   return { ...at(reader), input: index, row: { key, value: null, headers }, table: store.name }
 }
 

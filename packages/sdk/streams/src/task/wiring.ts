@@ -79,9 +79,9 @@ export function forwarder({ nodes }: SubTopology, from: Input, receivers: Receiv
 }
 
 /** The step types that keep the key of each record, so that its tombstone applies to their results too. */
-const FORWARDING: ReadonlySet<string> = new Set(['map', 'filter', 'flatMap', 'peek', 'branch', 'lookup'])
+const FORWARDING: ReadonlySet<string> = new Set(['map', 'flatMap', 'peek', 'lookup'])
 /** The step types that handle a `Tombstone` themselves. */
-const HANDLING: ReadonlySet<string> = new Set(['merge', 'table', 'mapAsync', 'predict'])
+const HANDLING: ReadonlySet<string> = new Set(['filter', 'branch', 'merge', 'table', 'mapAsync', 'predict'])
 
 /** Keeps the tombstones of streams away from a step's functions. A step that needs a value counts and drops them. */
 export function withTombstones(

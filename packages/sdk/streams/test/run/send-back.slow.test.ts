@@ -153,3 +153,28 @@ it('a dead letter waits for a version that has its step, and reaches no other', 
   await sendBack(cluster, 1)
   await expect.poll(() => results(cluster)).toEqual([1])
 })
+
+function* failLater(): Generator<number> {
+  yield 1
+  fail()
+}
+
+const read = (app: App): Events => app.stream('events', { value: json<number>() })
+
+const REPEATING: Readonly<Record<string, (app: App) => Results>> = {
+  'a flatMap that has yielded': (app) => read(app).flatMap(failLater),
+  'a process that has yielded': (app) => read(app).process('lines', { onRecord: failLater }),
+  'a pair of a join': (app) => read(app).join('pairs', app.stream('others'), { within: '1h' }, fail),
+  'a function of an input table': (app) => app.table('events').map(fail),
+}
+
+it.each(Object.entries(REPEATING))('a dead letter of %s is not sent back', async (_, build) => {
+  const others = { partitions: 2, records: [{ key: 'ada', value: '', timestamp: Date.now() - 1_000 }] }
+  await using cluster = await startCluster({ topics: { ...topics, others } })
+  const app = streams('app')
+  build(app).to('out')
+  await cluster.send('events', [{ key: 'ada', value: 1 }])
+  await using _worker = await start(cluster, app, { onError: { deadLetter: 'dead' } })
+  await cluster.records('dead', { count: 1 })
+  expect(await cluster.client.deadLetters.sendBack('dead', { origin: 'events' })).toMatchObject({ sent: 0 })
+})

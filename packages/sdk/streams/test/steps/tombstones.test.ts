@@ -44,6 +44,23 @@ it('a tombstone ends at keyBy, which needs a value', async () => {
   expect(driver.counters('keyBy 1')).toEqual({ withoutValue: 1 })
 })
 
+it('a condition on the key keeps the tombstones of other keys out', () => {
+  const app = streams('shop')
+  const users = app.stream('users', { value: json() })
+  users.filter((_, { key }) => key === 'ours').to('filtered')
+  const { ours, rest } = users.branch({ ours: (_, { key }) => key === 'ours' })
+  ours.to('ours')
+  rest.to('rest')
+  const driver = testDriver(app)
+  for (const key of ['ours', 'theirs']) driver.topic('users').send({ key, value: null })
+  const keys = (topic: string): unknown[] =>
+    driver
+      .topic(topic)
+      .read()
+      .map(({ key }) => key)
+  expect(['filtered', 'ours', 'rest'].map(keys)).toEqual([['ours'], ['ours'], ['theirs']])
+})
+
 it('tombstones can be skipped', async () => {
   const driver = await run((orders) => orders, { tombstones: 'skip' })
   expect(driver.topic('out').read()).toHaveLength(1)

@@ -120,7 +120,7 @@ async function withAllOffsets(
 ): Promise<Resumption> {
   const { topic, placement, partitions } = input
   const position = decided.offsets.find((own) => own.topic === topic) as InputPosition
-  const { task, last } = partitions[facts.partition] as PartitionOffsets
+  const { task, last, isClaimed: hasClaimed } = partitions[facts.partition] as PartitionOffsets
   if (task?.offsets.length === 0) throw lostOffsets(facts, topic)
   const all = partitions.map((_, partition) => ({ topic, partition }))
   const [firsts, ends] = await Promise.all([
@@ -129,11 +129,13 @@ async function withAllOffsets(
   ])
   const warnings = [...decided.warnings]
   const isRecreated = last === undefined && decided.unchecked.includes(topic)
+  // A claim is a commit too, but the task has read nothing yet.
+  const hasRun = task !== undefined || (last !== undefined && !hasClaimed)
   const found = partitions.map((own, partition) => {
     const [earliest, latest] = [firsts[partition], ends[partition]]
     if (typeof earliest !== 'number' || typeof latest !== 'number') throw leaderless(topic, partition)
     // A partition that was added to an input of a running application must be read from its very first record.
-    const first = last !== undefined && partition >= placement.partitions ? 0 : earliest
+    const first = hasRun && partition >= placement.partitions ? 0 : earliest
     const wanted = positionOf(task, partition, own) ?? (isRecreated && facts.onOutOfRange === 'latest' ? latest : first)
     const { offset, warning } =
       partition === facts.partition
@@ -141,7 +143,7 @@ async function withAllOffsets(
         : withinLog({ ...facts, partition }, { topic, earliest, latest }, wanted, false)
     if (warning !== undefined) warnings.push(warning)
     const isNew = own.start === undefined || (partition === facts.partition && task === undefined && !own.isClaimed)
-    const start: Start = isNew ? [offset, own.start?.[1] ?? 0] : (own.start as Start)
+    const start: Start = isNew ? [offset, own.start?.[1] ?? 0] : own.start
     return { offset, start, shown: Math.min(isNew ? offset : (own.shown ?? offset), offset) }
   })
   const isReady = partitions.every(({ isClaimed }) => isClaimed)

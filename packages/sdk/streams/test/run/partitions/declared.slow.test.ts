@@ -35,7 +35,7 @@ it.each([
     await cluster.caughtUp('app')
     // A task that reads its own partition cannot know of a stray key in another, so it may have gone ahead.
     const sorted = Object.values(await results(cluster)).map((all: string) =>
-      cause === 'growth' ? all : [...all].sort().join(''),
+      cause === 'growth' ? all : all.split('').sort().join(''),
     )
     expect(sorted).toEqual(KEYS.map(() => 'abc'))
     expect([await obstacle(cluster), await obstacle(cluster, 'out')]).toEqual([null, undefined])

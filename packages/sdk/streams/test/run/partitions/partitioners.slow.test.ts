@@ -1,9 +1,11 @@
+import { MillraceError } from '@millrace/base'
 import { Client, json, text } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'
 import { type App, count, type StreamRecord, streams } from '@millrace/streams'
 import { expect, it, vi } from 'vitest'
-import { startCluster } from '../workers.ts'
-import { collecting, each, KEYS, placed, results, start } from './counting.ts'
+import { LOG } from '../application.ts'
+import { startCluster, stateFolder } from '../workers.ts'
+import { collecting, each, expire, KEYS, placed, results, start } from './counting.ts'
 
 const topics = { events: { partitions: 3 }, out: {} }
 
@@ -241,4 +243,31 @@ it('finds the rows of a table by the option key after the application has got a 
     await cluster.send('events', byId(value), written)
     await expect.poll(() => results(cluster)).toEqual(each(`${value}1`))
   }
+})
+
+it('continues a first start on a trimmed topic although only one task has claimed its partitions', async () => {
+  await using cluster = await startCluster({ topics: { events: { partitions: 4 }, names: { partitions: 2 }, out: {} } })
+  await cluster.send('events', placed('old', 4))
+  await expire(cluster, 'events', 4)
+  const app = streams('app')
+  app.stream('events', { value: text }).join('named', app.table('names'), { kind: 'left' }, String).to('out')
+  const { admin } = cluster.client
+  const offsets = admin.offsets.bind(admin)
+  using unavailable = vi
+    .spyOn(admin, 'offsets')
+    .mockImplementation((topic, partition) =>
+      topic === 'events' && partition === 1
+        ? Promise.reject(new MillraceError('REQUEST_REFUSED', 'unavailable', { retriable: true }))
+        : offsets(topic, partition),
+    )
+  await using first = await app.run({ client: cluster.client, stateDir: await stateFolder(), log: LOG })
+  await expect
+    .poll(async () => (await admin.groups.offsets('app')).filter(({ topic }) => topic === 'events'))
+    .toHaveLength(2)
+  await first.close()
+  unavailable.mockRestore()
+  await cluster.send('events', placed('new', 4))
+  await using second = await start(cluster, app)
+  await Promise.race([second.finished, cluster.records('out', { count: KEYS.length })])
+  expect(await results(cluster)).toEqual(each('new'))
 })
