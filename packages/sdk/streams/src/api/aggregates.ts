@@ -83,14 +83,14 @@ type Mean = { readonly sum: number; readonly n: number }
 /** The mean; null without values. */
 export function avg<V>(of: (value: V) => number | null | undefined): Reversible<V, number | null, Mean> {
   const change = ({ sum, n }: Mean, term: number | null, by: 1 | -1): Mean =>
-    term === null ? { sum, n } : { sum: Number(sum) + by * term, n: n + by }
+    term === null ? { sum, n } : { sum: asNumber(sum) + by * term, n: n + by }
   return overTerms((value: V) => checkValue('avg', of(value)), {
     kind: 'avg',
     start: () => ({ sum: 0, n: 0 }),
     add: (state, term) => change(state, term, 1),
     remove: (state, term) => change(state, term, -1),
-    merge: (a, b) => ({ sum: Number(a.sum) + Number(b.sum), n: a.n + b.n }),
-    result: ({ sum, n }) => (n === 0 ? null : Number(sum) / n),
+    merge: (a, b) => ({ sum: asNumber(a.sum) + asNumber(b.sum), n: a.n + b.n }),
+    result: ({ sum, n }) => (n === 0 ? null : asNumber(sum) / n),
   })
 }
 
@@ -284,4 +284,9 @@ interface Part<V> {
   readonly name: string
   readonly aggregate: Aggregate<V, unknown>
   readonly split: Split | undefined
+}
+
+/** A stored sum beyond 2⁵³ is read back from JSON as a bigint. */
+function asNumber(stored: number | bigint): number {
+  return Number(stored)
 }
