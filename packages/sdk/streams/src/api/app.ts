@@ -152,7 +152,13 @@ export class App {
     const formats = resolveFormats(options)
     const inputs = [this.source(topic, 'global', { ...formats, at: 'timestamp' })]
     const stores = [{ ...tableStore(topic, formats), source: topic }]
-    const input = this.builder.step({ type: 'globalTable', name: topic, inputs, stores, create: storeTable(topic) })
+    const input = this.builder.step({
+      type: 'globalTable',
+      name: topic,
+      inputs,
+      stores,
+      create: storeTable(topic, null, { isInput: true }),
+    })
     return new GlobalTable({ ...AS_READ, ...formats, input, read: readStore(topic), reads: [topic], rowStore: topic })
   }
 

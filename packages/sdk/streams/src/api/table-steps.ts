@@ -63,7 +63,7 @@ export function storedTable<K, V>(
     inputs: [source.input],
     stores: [isTopic ? { ...spec, seed: topic } : spec, ...expiryStores(expiry, source.key)],
     settings: ttl === undefined ? {} : { ttl },
-    create: storeTable(name, expiry),
+    create: storeTable(name, expiry, { isInput: topic !== undefined }),
   })
   return { ...source, input, read: readStore(name, expiry), reads: [name], rowStore: name }
 }

@@ -12,6 +12,14 @@ const MAX_SHAPES = 8
 const BACKOFF = 16
 
 const EXACT: PlainFormat<unknown> = json()
+const ROUNDING: PlainFormat<unknown> = json({ lossy: true })
+
+export interface SmallJsonOptions {
+  /** Whether values are `typed-json.ts`, which only the application's own topics and stores may hold. */
+  readonly keepsTypes?: boolean
+  /** Whether all values were computed. A long integer without a mark is then a number, as earlier releases wrote it. */
+  readonly isComputed?: boolean
+}
 
 /**
  * A faster equivalent of `json()` for small values, for which `JSON.parse` and `JSON.stringify` would take much of a
@@ -19,17 +27,18 @@ const EXACT: PlainFormat<unknown> = json()
  */
 export class SmallJson implements PlainFormat<unknown> {
   readonly keepsTypes: boolean
+  private readonly plain: PlainFormat<unknown>
   private readonly readers: Read[] = []
   private skippedReads = 0
   private skippedWrites = 0
 
-  /** With `keepsTypes`, values are `typed-json.ts`, which only the application's own topics and stores may hold. */
-  constructor({ keepsTypes = true } = {}) {
+  constructor({ keepsTypes = true, isComputed = false }: SmallJsonOptions = {}) {
     this.keepsTypes = keepsTypes
+    this.plain = isComputed ? ROUNDING : EXACT
   }
 
   /** Replaces `json()` with a new `SmallJson`, and returns any other format unchanged. */
-  static for<T>(format: Format<T>, options?: { readonly keepsTypes: boolean }): Format<T> {
+  static for<T>(format: Format<T>, options?: SmallJsonOptions): Format<T> {
     return format === EXACT ? (new SmallJson(options) as Format<T>) : format
   }
 
@@ -56,7 +65,7 @@ export class SmallJson implements PlainFormat<unknown> {
   }
 
   private parse(bytes: Uint8Array): unknown {
-    return this.keepsTypes ? decodeTyped(bytes) : EXACT.decode(bytes)
+    return this.keepsTypes ? decodeTyped(bytes, this.plain) : EXACT.decode(bytes)
   }
 
   /** Tries each reader in turn. The one that matches moves up one position, so frequent shapes are tried first. */

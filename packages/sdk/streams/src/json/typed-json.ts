@@ -1,6 +1,6 @@
 // The form of `json()` values in state stores and repartition topics. A value must come back with its types, or results
 // would depend on when a cache was last emptied. It is plain JSON if that does so, and otherwise marked `extendedJson`.
-import { json } from '@millrace/client'
+import { json, type PlainFormat } from '@millrace/client'
 import { extendedJson } from './extended-json.ts'
 
 const MARK = Buffer.from('millrace-typed ')
@@ -13,8 +13,9 @@ export function encodeTyped(value: unknown): Uint8Array {
   return isPlain(value, 0) ? EXACT.encode(value) : Buffer.concat([MARK, extendedJson.encode(value)])
 }
 
-export function decodeTyped(bytes: Uint8Array): unknown {
-  return isTyped(bytes) ? extendedJson.decode(bytes.subarray(MARK.length)) : EXACT.decode(bytes)
+/** `plain` decodes the values without a mark. */
+export function decodeTyped(bytes: Uint8Array, plain: PlainFormat<unknown> = EXACT): unknown {
+  return isTyped(bytes) ? extendedJson.decode(bytes.subarray(MARK.length)) : plain.decode(bytes)
 }
 
 export function isTyped(bytes: Uint8Array): boolean {
@@ -24,8 +25,8 @@ export function isTyped(bytes: Uint8Array): boolean {
 /** Whether `json()` reads a value back as it is. It looks at all parts, so that it throws for any that is unknown. */
 function isPlain(value: unknown, depth: number): boolean {
   if (typeof value === 'number' && Math.abs(value) <= Number.MAX_SAFE_INTEGER) return true
-  if (typeof value === 'number' || typeof value === 'bigint')
-    return (typeof value === 'bigint' || Number.isFinite(value)) && EXACT.decode(EXACT.encode(value)) === value
+  if (typeof value === 'bigint') return false
+  if (typeof value === 'number') return Number.isFinite(value) && EXACT.decode(EXACT.encode(value)) === value
   if (typeof value !== 'object' || value === null || depth > MAX_DEPTH) return true
   if (value instanceof Date || value instanceof Uint8Array) return false
   let areAllPlain = !(value instanceof Map || value instanceof Set)

@@ -86,6 +86,7 @@ export class AggregateOperator {
         row,
         timestamp,
         previous,
+        hasStored: true,
         compute: () => combined.result(states),
         computeOld: () => (before === undefined ? null : combined.result(before)),
       }),

@@ -10,6 +10,7 @@ import {
 } from '../row.ts'
 import { requireKey, type StepContext } from '../task/step-context.ts'
 import type { StoreEntry } from '../task/store.ts'
+import { PARTLY_EMITTED } from '../task/step-error.ts'
 import { expiresAt, type Expiry, expiringStore, type OnExpired } from './expiry.ts'
 
 /**
@@ -48,6 +49,8 @@ export function emitChange(emit: (row: Row) => void, change: Row): void {
 }
 
 interface Computed {
+  /** Whether the step has added the row to its state, so that it must not get it again. */
+  readonly hasStored?: boolean
   readonly row: Row
   /** The timestamp of the result, and the details of the old value, if they differ from those of the row. */
   readonly timestamp?: number
@@ -74,7 +77,9 @@ export function emitComputed(emit: (row: Row) => void, computed: Computed): void
   }
   const old = new OldValue(() => orNothing(computeOld).value, previous, hadValue)
   if (value !== null || hadValue()) emit(new Row(row.key, value, source, old))
-  if (error !== undefined) throw error.cause
+  if (error === undefined) return
+  if (computed.hasStored === true) PARTLY_EMITTED.add(row)
+  throw error.cause
 }
 
 /**
@@ -96,11 +101,13 @@ export function orNothing<T>(compute: () => T): {
 }
 
 /** Stores the latest value of each key. */
-export function storeTable(store: string, expiry: Expiry | null = null): OperatorFactory {
+export function storeTable(store: string, expiry: Expiry | null = null, { isInput = false } = {}): OperatorFactory {
   return (context) => {
     const emit = context.output()
     const values = expiringStore(context, store, expiry, emitDeletion(emit))
     return (row) => {
+      // No step can come before the table of a topic, so its user could not remove such a record.
+      if (row.key === null && isInput) return context.count('withoutKey')
       requireKey(row)
       if (row.value === undefined) throw new TypeError('the value is undefined')
       values.expire(row.key, row.timestamp)

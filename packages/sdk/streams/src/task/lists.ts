@@ -112,7 +112,7 @@ const ITEM_HEADER = 13
 
 /** Encodes a part as the number of the list's last part (int32), followed by the items. */
 export function chunkFormat<T>(given: Format<T>): Format<Chunk<T>> & { readonly keepsTypes: boolean } {
-  const format = SmallJson.for(forState(given))
+  const format = SmallJson.for(forState(given), { isComputed: true })
   return {
     readerSchema: format.readerSchema,
     keepsTypes: keepsTypes(format),

@@ -1,11 +1,13 @@
 // A dead letter that is sent back must reach the step that failed, and no step that has already handled it. Unless the
 // record has had no other effect, its dead letter therefore has a header for each failure, with the step and its row.
+import { isDeepStrictEqual } from 'node:util'
 import type { ConsumedRecord, RecordHeader } from '@millrace/client'
 import { REDELIVERY } from '@millrace/client/internal'
 import type { Input, Node, SourceNode } from '../graph/node.ts'
 import { inputsOf, type SubTopology, type Topology } from '../graph/topology.ts'
 import { decodeTyped, encodeTyped } from '../json/typed-json.ts'
 import { Row, type StreamRecord } from '../row.ts'
+import { orNothing } from '../steps/tables.ts'
 import { PARTLY_EMITTED, type StepError } from './step-error.ts'
 
 /** Where a record continues when it is sent back. */
@@ -33,6 +35,7 @@ const ONE_TO_ONE: ReadonlySet<string> = new Set([
   'mapAsync',
   'predict',
 ])
+const STATELESS: ReadonlySet<string> = new Set(['map', 'filter', 'flatMap', 'peek', 'branch', 'keyBy', 'merge'])
 const TABLE_CHANGES: ReadonlySet<string> = new Set([
   'table',
   'aggregate',
@@ -108,8 +111,12 @@ export function planRedelivery(
   if (!(record instanceof Row)) return null
   const { key, value, headers } = record
   let [reader, index, from]: [Node, number, Node | undefined] = [node, side, named(node.inputs[side]?.node)]
+  // The readers of an input must not see what steps have added to its record from other sources.
+  const isPublic = sources.some(({ role }) => role !== 'repartition')
   if (from === undefined || !isTableChange(topology, from))
-    return { ...at(node), input: side, row: { key, value, headers } }
+    return isPublic && !isStateless(subTopology, from) && !sources.some((source) => isValueOf(source, input, value))
+      ? null
+      : { ...at(node), input: side, row: { key, value, headers } }
   while (
     from?.kind === 'step' &&
     (['map', 'filter'].includes(from.type) || (from.type === 'join' && !('by' in from.settings)))
@@ -118,6 +125,19 @@ export function planRedelivery(
   const store = from?.kind === 'step' ? from.stores.find(({ role }) => role === 'table') : undefined
   if (store === undefined) return null
   return { ...at(reader), input: index, row: { key, value: null, headers }, table: store.name }
+}
+
+function isValueOf(source: SourceNode, input: ConsumedRecord | null, value: unknown): boolean {
+  if (input === null || input.value === null) return false
+  const { topic, headers, value: bytes } = input
+  return isDeepStrictEqual(orNothing(() => source.value.decode(bytes, { topic, part: 'value', headers })).value, value)
+}
+
+/** Whether the rows of a node are functions of one input record. */
+function isStateless(subTopology: Pick<SubTopology, 'nodes'>, node: Node | undefined): boolean {
+  if (node?.kind !== 'step') return node !== undefined
+  const inputs = node.inputs.map((input) => subTopology.nodes.find(({ name }) => name === input.node))
+  return STATELESS.has(node.type) && inputs.every((input) => isStateless(subTopology, input))
 }
 
 /** Whether the records of an input topic reach nothing but this node, and leave no trace on their way. */

@@ -32,7 +32,7 @@ export class StepError extends Error {
   }
 }
 
-/** The rows for which a step has emitted results before it failed. Processing them again would repeat these. */
+/** The rows for which a step has had effects before it failed. Processing them again would repeat these. */
 export const PARTLY_EMITTED: WeakSet<StreamRecord> = new WeakSet()
 
 /** Emits the results of a row, which come from an iterator that can throw. */

@@ -194,7 +194,7 @@ export class TaskStore<K, V> implements Store<K, V> {
 
   constructor(spec: StoreSpec<K, V>, topic: string, options: StoreOptions) {
     const { read, capacity, freezes = false, limits = () => NO_LIMITS, checks = false } = options
-    this.spec = { ...spec, value: SmallJson.for(spec.value) }
+    this.spec = { ...spec, value: SmallJson.for(spec.value, { isComputed: (spec.topic ?? spec.source) === undefined }) }
     this.keepsHeaders = spec.keepsHeaders === true
     this.readCommitted = read
     this.capacity = capacity

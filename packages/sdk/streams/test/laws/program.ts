@@ -127,14 +127,30 @@ export class Program {
     const [topic, formats] = this.input('stream')
     const topics = this.random.chance(0.2) ? [topic, this.input('stream', formats.key)[0]] : topic
     const time = this.some({ at: ['timestamp', 'arrival', ({ at }: Value) => at as number] })
-    return this.add(topic, this.app.stream(topics, { ...formats, ...time }) as Values, [], { hasHistory: true })
+    return this.add(
+      topic,
+      this.app.stream(topics, {
+        ...formats,
+        ...time,
+        ...this.some({ partitioner: ['murmur2'], tombstones: ['forward', 'skip'] } as const),
+      }) as Values,
+      [],
+      { hasHistory: true },
+    )
   }
 
   table(): Flow<Rows> {
     const known = this.choose(this.tables)
     if (known !== undefined) return known
     const [topic, formats] = this.input('table')
-    return this.add(topic, this.app.table(topic, { ...formats, ...this.some({ name: [`${topic}-rows`] }) }), [])
+    return this.add(
+      topic,
+      this.app.table(topic, {
+        ...formats,
+        ...this.some({ name: [`${topic}-rows`], partitioner: ['murmur2'] } as const),
+      }),
+      [],
+    )
   }
 
   add<T extends Values | Rows>(name: string, data: T, inputs: readonly Flow[], traits: Traits = {}): Flow<T> {

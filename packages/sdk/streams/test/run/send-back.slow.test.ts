@@ -1,5 +1,5 @@
-import { type DeadLetter, json } from '@millrace/client'
-import { type App, count, type Stream, streams } from '@millrace/streams'
+import { type DeadLetter, json, text } from '@millrace/client'
+import { aggregator, type App, count, type Stream, streams } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { LOG } from './application.ts'
@@ -165,6 +165,13 @@ const REPEATING: Readonly<Record<string, (app: App) => Results>> = {
   'a flatMap that has yielded': (app) => read(app).flatMap(failLater),
   'a process that has yielded': (app) => read(app).process('lines', { onRecord: failLater }),
   'a pair of a join': (app) => read(app).join('pairs', app.stream('others'), { within: '1h' }, fail),
+  'the result of an aggregate': (app) =>
+    read(app).aggregate('totals', { n: aggregator({ start: () => 0, add: (n: number) => n + 1, result: fail }) }),
+  'a step that has got the row of a table': (app) => {
+    const joined = read(app).join('named', app.table('others', { value: text }), {}, (_, row) => ({ row }))
+    joined.to('copies')
+    return joined.map(fail)
+  },
   'a function of an input table': (app) => app.table('events').map(fail),
 }
 

@@ -75,6 +75,14 @@ it('a record without a key passes a keyed step with keyBy or filter before it', 
   expect(['all', 'keyed'].map((step) => driver.store(step).entries().length)).toEqual([1, 0])
 })
 
+it('the table of a topic counts a record without a key', () => {
+  const app = streams('missing')
+  app.table('rows', { value: text })
+  const driver = testDriver(app)
+  driver.topic('rows').send({ value: 'a' })
+  expect(driver.counters('rows')).toEqual({ withoutKey: 1 })
+})
+
 it('lists the available names when a test uses an unknown one', () => {
   const driver = testDriver(failing())
   expect(() => driver.topic('inn')).toThrow(

@@ -1,6 +1,7 @@
 import { type Format, json, text } from '@millrace/client'
 import { collect, streams, testDriver } from '@millrace/streams'
 import { expect, it } from 'vitest'
+import { SmallJson } from '../../src/json/small-json.ts'
 import { plainKeys } from '../../src/task/keys.ts'
 import { type StoreChange, TaskStore } from '../../src/task/store.ts'
 
@@ -43,8 +44,8 @@ it.each(TYPED.map((value) => [value]))('a repartition topic and a list keep %o',
 })
 
 it('a value that JSON gives back as it is stays plain JSON in the changelog', () => {
-  const { value } = write({ n: 1, name: undefined, tags: [null], id: 2n ** 62n + 1n })
-  expect(Buffer.from(value ?? []).toString()).toBe('{"n":1,"tags":[null],"id":4611686018427387905}')
+  const { value } = write({ n: 1, name: undefined, tags: [null] })
+  expect(Buffer.from(value ?? []).toString()).toBe('{"n":1,"tags":[null]}')
 })
 
 it.each([[/a/], [new URL('http://localhost')], [Float32Array.of(1)]])('a JSON store refuses %o', (part) => {
@@ -59,4 +60,10 @@ it('a store refuses a value that its own format would change, and no other', () 
   expect(() => write([{ at: new Date(0) }], own)).toThrow('does not preserve Date in the field at')
   expect(() => write([{ at: 0 }], own)).not.toThrow()
   expect(() => write([{ at: new Date(0) }], json({ lossy: true }))).not.toThrow()
+})
+
+it('a large number that an earlier release has computed stays a number', () => {
+  const format = new SmallJson({ isComputed: true })
+  expect(format.decode(Buffer.from(JSON.stringify({ squares: 1e18 })))).toEqual({ squares: 1e18 })
+  expect(format.decode(format.encode({ id: 10n ** 18n + 1n }))).toEqual({ id: 10n ** 18n + 1n })
 })

@@ -24,14 +24,14 @@ import {
   type TopicPlacements,
 } from '../../graph/placement.ts'
 import { changelogTopic, type Topology } from '../../graph/topology.ts'
-import { readCommitMetadata } from '../resume/offset-metadata.ts'
+import { readCommitMetadata, wasSetManually } from '../resume/offset-metadata.ts'
 import { findSizes } from '../topics.ts'
 import { isRunning, storedVersion } from '../versions/stored-topology.ts'
 import { countPartitions, knownCounts, type Plan, START_AGAIN } from './counts.ts'
 import { canonicalEncoding } from './key-encoder.ts'
 import { checkMergedTasks } from './merged-tasks.ts'
 import { keepingProgress, keepingState } from './proofs.ts'
-import { upgradePlacement } from './released-formats.ts'
+import { upgradeCommit, upgradePlacement } from './released-formats.ts'
 import { releasedFunctions } from './released.ts'
 import { readTopicOffsets, type TopicOffsets } from './topic-offsets.ts'
 
@@ -68,6 +68,7 @@ async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
   // The count of a new repartition topic follows from the tasks of the inputs, so these come first.
   const groups = placedGroups(topology, stored).toSorted((a, b) => inputsOfGroup(b).length - inputsOfGroup(a).length)
   for (const group of groups) {
+    if (await staysPerPartition(deps, group, { placements: stored, sizes })) continue
     const counts =
       inputsOfGroup(group).length > 0 ? knownCounts(topology, sizes) : countPartitions(topology, { placements, sizes })
     const changelogs = group.steps.flatMap(({ stores }) => stores.map((store) => changelogTopic(topology.name, store)))
@@ -81,6 +82,23 @@ async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
     placements = { ...placements, ...(await placeGroup(deps, { placements: stored, sizes, group, members, limit })) }
   }
   return { placements, sizes }
+}
+
+/**
+ * Whether an input that feeds no state directly has had a task for each partition so far. Its steps may depend on the
+ * order within a partition, so it keeps these tasks until added partitions move its keys.
+ */
+async function staysPerPartition(
+  { client, topology }: PlanDeps,
+  group: KeyGroup,
+  { placements, sizes }: Plan,
+): Promise<boolean> {
+  const [{ topic, partitioner }] = group.sources as [SourceNode]
+  if (group.steps.length > 0 || (partitioner ?? placementOf(placements, topic)?.generation) !== undefined) return false
+  const commits = (await client.admin.groups.offsets(topology.name)).filter((commit) => commit.topic === topic)
+  // The commits of merging tasks remain if the stored placements are deleted.
+  if (commits.some((commit) => readCommitMetadata(upgradeCommit(commit)).start !== undefined)) return false
+  return commits.some((commit) => !wasSetManually(commit) && commit.partition + 1 === sizes.get(topic))
 }
 
 /** Returns the key groups, and a group without steps for each other input whose keys the tasks must share. */

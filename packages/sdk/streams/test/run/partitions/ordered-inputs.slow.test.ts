@@ -178,3 +178,33 @@ it('refuses to divide an input anew until its tasks are at the same offsets', as
   expect(third.tasks).toHaveLength(5)
   expect(await cluster.records('out')).toHaveLength(2 * KEYS.length)
 })
+
+it.each(['has run before', 'declares it'])('keeps the order of a partition through keyBy if it %s', async (way) => {
+  await using cluster = await startCluster({ topics })
+  const version = (isOrdered: boolean): App => {
+    const app = streams('app')
+    const events = app.stream('events', { value: text, ...(way === 'declares it' && { partitioner: 'custom' }) })
+    const all = events.keyBy(() => 'all')
+    all.aggregate('counts', { n: count() })
+    if (isOrdered) all.aggregate('seen', { all: collect((value: string) => value) }).to('out')
+    return app
+  }
+  await cluster.send('events', placed('', 3))
+  await using first = await start(cluster, version(false))
+  await cluster.caughtUp('app')
+  await first.close()
+  await using _ = await start(cluster, version(true))
+  await cluster.send(
+    'events',
+    KEYS.map((key) => ({ key, value: key, partition: 0 })),
+  )
+  await expect.poll(() => results(cluster)).toEqual({ all: { all: KEYS } })
+  await cluster.client.admin.createPartitions('events', 4)
+  await cluster.send('events', [
+    { key: 'late', value: 'late', partition: 3 },
+    { key: 'next', value: 'next', partition: 0 },
+  ])
+  await expect
+    .poll(async () => Object(await results(cluster)).all.all.toSorted())
+    .toEqual([...KEYS, 'late', 'next'].toSorted())
+})
