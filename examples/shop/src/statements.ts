@@ -5,13 +5,13 @@ import { client, variable } from './services/environment.ts'
 
 const app = streams('statements')
 
-// The state is partitioned like `deposits`, whose key is the account. It stays right when that topic gets partitions.
+// The state is kept by the key of `deposits`, which is the account. It stays right when that topic gets partitions.
 app
   .stream('deposits', { value: json<{ cents: number }>() })
   .aggregate('accounts', { deposits: count(), cents: sum((deposit) => deposit.cents) })
   .to('statements')
 
-const worker = await app.run({ client, stateDir: variable('STATE_DIRECTORY'), strictGuards: true })
+const worker = await app.run({ client, stateDir: variable('STATE_DIRECTORY') })
 process.once('SIGTERM', () => void worker.close())
 await worker.finished
 await client.close()

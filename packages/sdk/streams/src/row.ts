@@ -1,5 +1,4 @@
 import type { RecordHeader } from '@millrace/client'
-import { copyDigits } from './json/long-integers.ts'
 
 /** A record as the functions of an application see it. */
 export interface StreamRecord<K = unknown, V = unknown> {
@@ -50,7 +49,7 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
   readonly isLost: boolean
   /**
    * The JSON bytes from which the value was decoded, or null once a step has replaced the value. Writing these bytes
-   * back preserves numbers that JavaScript would round.
+   * back preserves decimal fractions that a number would round.
    */
   readonly bytes: Uint8Array | null
   private readonly before: V | null | OldValue<V>
@@ -72,7 +71,6 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
     if (typeof this.value !== 'object' || this.value === null) return this
     const { timestamp, headers, bytes, before } = this
     const value = deepCopy(this.value, new Map())
-    copyDigits(this.value, value)
     return new Row(this.key, value, { timestamp, headers, value, bytes }, before)
   }
 
@@ -103,6 +101,13 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
    */
   get old(): V | null {
     return this.before instanceof OldValue ? this.before.compute() : this.before
+  }
+}
+
+/** A tombstone of a stream's topic. It passes the functions of the application by, because they expect a value. */
+export class Tombstone extends Row<unknown, null> {
+  constructor(key: unknown, from: RowSource) {
+    super(key, null, from)
   }
 }
 

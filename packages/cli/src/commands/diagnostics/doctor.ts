@@ -21,7 +21,6 @@ import {
   checkTopics,
   checkValidation,
   checkVersions,
-  checkGuards,
   diagnoseRefusal,
   messageAndCommand,
   type NodeReport,
@@ -123,7 +122,6 @@ async function examine(
     ['backups', async () => checkBackups(await ofDisks())],
     ['backups', async () => checkExcludedState(client.admin, await ofDisks())],
     ['settings', async () => checkSettings(await settings)],
-    ['guards', () => checkGuards(client.admin)],
     ['clocks', async () => checkClocks(await reports)],
     ['permissions', () => checkPermissions(client.admin)],
   ]

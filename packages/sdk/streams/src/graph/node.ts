@@ -39,6 +39,12 @@ export type TimestampExtractor =
   | 'arrival'
   | ((value: unknown, headers: readonly RecordHeader[]) => number | Date)
 
+/** The hash functions of Java, librdkafka, Sarama and KafkaJS 1. */
+export const HASHES: readonly Partitioner[] = ['murmur2', 'crc32', 'fnv1a', 'kafkajs-legacy']
+
+/** How producers choose the partition of a key. With `custom`, a key belongs to whichever partition they choose. */
+export type Partitioner = 'murmur2' | 'crc32' | 'fnv1a' | 'kafkajs-legacy' | 'custom'
+
 export interface SourceNode {
   readonly kind: 'source'
   readonly name: string
@@ -46,7 +52,7 @@ export interface SourceNode {
   /**
    * The role of the source topic:
    *
-   * - `stream`: an input topic whose tombstones are skipped.
+   * - `stream`: an input topic whose records are events.
    * - `table`: an input topic whose tombstones delete their keys.
    * - `global`: the topic of a global table, which every worker reads in full.
    * - `repartition`: an internal topic, written by another sub-topology.
@@ -55,6 +61,9 @@ export interface SourceNode {
   readonly key: Format<unknown>
   readonly value: Format<unknown>
   readonly at: TimestampExtractor
+  readonly skipsTombstones?: boolean
+  /** The partitioner that the application declares for the producers of an input topic. */
+  readonly partitioner?: Partitioner | undefined
   /** For a repartition topic: how long the steps upstream of it delay their results. */
   readonly delayMs?: number | undefined
 }
@@ -67,6 +76,8 @@ export interface SinkNode {
   readonly inputs: readonly [Input]
   readonly key: Format<unknown>
   readonly value: Format<unknown>
+  /** Whether the rows are the changes of a table. */
+  readonly isTable?: boolean
   /** The kind of key format, as in `Description.keyFormats`. */
   readonly keyFormat?: string | undefined
   /** The partition count of an internal topic. By default, it is derived from the input topics. */

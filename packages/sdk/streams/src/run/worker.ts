@@ -1,14 +1,7 @@
-import { ErrorCode, MillraceError, isRetriable } from '@millrace/base'
-import {
-  type Health,
-  KafkaError,
-  type WorkGroup,
-  type WorkPart,
-  AuthorizationError,
-  findAuthorizationError,
-} from '@millrace/client'
+import { isRetriable } from '@millrace/base'
+import type { Health, WorkGroup, WorkPart } from '@millrace/client'
 import type { HealthMonitor, HealthSample } from '@millrace/client/internal'
-import { subTopologyName, type SubTopology, type Topology } from '../graph/topology.ts'
+import { subTopologyName, type SubTopology } from '../graph/topology.ts'
 import { StepError } from '../task/step-error.ts'
 import { type ClientHandle, openClient } from './connection.ts'
 import { GlobalTables } from './state/global-tables.ts'
@@ -19,18 +12,30 @@ import { inputTopics } from './input/logs.ts'
 import { Members, taskName } from './assignment/members.ts'
 import { metricsAsText, type StreamsMetrics, workerMetrics } from './metrics.ts'
 import { type RunOptions, runSettings } from './options.ts'
-import { type Plan, Placements, planPlacements } from './partitions/placements.ts'
+import { SharedReaders } from './input/shared-readers.ts'
+import { planPlacements } from './partitions/choose-placement.ts'
+import type { Plan } from './partitions/counts.ts'
+import { GroupOffsets, groupOffsetsMs } from './partitions/group-offsets.ts'
+import { Placements } from './partitions/placements.ts'
 import { Queries } from './state/queries.ts'
 import { RemovedTasks } from './versions/removed-tasks.ts'
 import { Rollout } from './versions/rollout.ts'
 import { Standby, Standbys } from './state/standby.ts'
 import { prepareSchemas } from './versions/schema-check.ts'
-import { checkNames, checkTopology, storeAgain, storedVersion, type Versions } from './versions/stored-topology.ts'
-import type { TaskDeps } from './tasks/task-loop.ts'
+import {
+  checkNames,
+  checkTopology,
+  storeAgain,
+  storedVersion,
+  type Versions,
+  withProposal,
+} from './versions/stored-topology.ts'
+import type { LoopDeps, TaskDeps } from './tasks/task-loop.ts'
 import { TaskRunner, type TaskStatus } from './tasks/task-runner.ts'
 import { resolveStateDir } from './state/task-state.ts'
 import { checkTableAccess, completeConfigs, prepareTopics, taskIds } from './topics.ts'
 import type { WorkerStore } from './state/worker-store.ts'
+import { explainError, unwrapDenial } from './worker-errors.ts'
 import type { World } from './world.ts'
 
 type WorkerDeps = Omit<TaskDeps, 'global' | 'counts'> &
@@ -48,19 +53,18 @@ export async function startWorker(
   let worker: Worker | null = null
   try {
     await checkNames(client, given, settings.log)
-    let counts = new Map<string, number>()
-    let plan: Plan = { placements: {}, sizes: counts }
+    let plan: Plan = { placements: {}, sizes: new Map() }
     let storeSchemas = async (): Promise<void> => {}
     const versions = await checkTopology(client, given, {
       ...settings,
       prepare: async (topology, stored) => {
         storeSchemas = await prepareSchemas(client, topology, 'worker')
-        plan = await planPlacements({ world, client, topology, settings }, stored?.placements)
-        counts = await prepareTopics(client, topology, settings, { stored, placements: plan.placements })
+        plan = await planPlacements({ client, topology, settings }, stored?.placements)
+        await prepareTopics(client, topology, settings, { stored, plan })
       },
     })
     const placements = new Placements({ world, client, topology: versions.topology, settings })
-    counts = await placements.adopt(plan, counts)
+    const counts = await placements.adopt(plan)
     await storeSchemas()
     await completeConfigs(client, versions.topology, settings.log)
     await checkTableAccess(client, given, settings.log)
@@ -94,6 +98,7 @@ export class Worker implements AsyncDisposable {
   private readonly assigned = Promise.withResolvers<void>()
   private readonly end = Promise.withResolvers<void>()
   private ended: Promise<void> = this.end.promise
+  private shared: NonNullable<LoopDeps['shared']>
   private globals: GlobalTables | null = null
   private failure: { readonly error: Error } | null = null
   private closing: Promise<void> | null = null
@@ -121,10 +126,8 @@ export class Worker implements AsyncDisposable {
       address,
       version,
       rollout: () => this.rollout.data(),
-      unplaced: () => placements.unplaced,
       directory: resolveStateDir(settings, topology.name),
       standbys,
-      strictGuards: settings.strictGuards,
       stateful: () => [...this.stateful.keys()],
       copies: () => this.changes,
     })
@@ -146,16 +149,16 @@ export class Worker implements AsyncDisposable {
       client,
       partitionCount: (topic) =>
         Math.min(
-          placements.of(topic) === undefined ? (counts.get(topic) ?? Infinity) : placements.size(topic),
+          placements.of(topic) ? placements.size(topic) : (counts.get(topic) ?? Infinity),
           this.globals?.partitionCount(topic) ?? Infinity,
         ),
-      refresh: () => placements.refresh(),
+      isOutdated: () => placements.isOutdated(),
       topics: [...[...topology.parts, topology.globals].flatMap(inputTopics), `${topology.name}-topology`],
       log: settings.log,
       changed: (change) => this.adapt(change),
     })
     this.group = this.createGroup()
-    placements.onScattered = () => this.restartAndShare()
+    this.shared = this.createShared()
     const { stallTimeoutMs } = settings
     this.monitor = client.monitorHealth({
       name: `application ${topology.name}`,
@@ -318,7 +321,7 @@ export class Worker implements AsyncDisposable {
     return Promise.all([...restarts, ...this.stopping.values()])
   }
 
-  /** Called when partitions were added to an input, or the cluster was restored from a backup. */
+  /** Called when an input has got partitions or a placement, or the cluster was restored from a backup. */
   private async adapt(change: 'grown' | 'restored'): Promise<void> {
     const { client, topology, counts, placements, settings } = this.deps
     const failed = (error: Error): never => {
@@ -334,15 +337,12 @@ export class Worker implements AsyncDisposable {
     // Read the stored version before looking up the topics. A version is stored only after its topics are created, so
     // `prepareTopics` can conclude that a missing topic was deleted.
     const stored = (await storedVersion(client, topology.name).catch(failed))?.description
-    const plan = await planPlacements(this.deps, stored?.placements).catch(failed)
-    const next = await prepareTopics(client, topology, settings, { stored, placements: plan.placements }).catch(failed)
+    const plan = await planPlacements(this.deps, withProposal(stored?.placements ?? {}, placements.all)).catch(failed)
+    await prepareTopics(client, topology, settings, { stored, plan }).catch(failed)
     if (change === 'restored') await storeAgain(client, this.deps).catch(failed)
     if (this.closing !== null) return
-    for (const [topic, count] of await placements.adopt(plan, next).catch(failed)) counts.set(topic, count)
-    this.restartAndShare()
-  }
-
-  private restartAndShare(): void {
+    for (const [topic, count] of await placements.adopt(plan).catch(failed)) counts.set(topic, count)
+    this.shared = this.createShared()
     if (this.closing !== null) return
     // Added partitions affect the existing tasks too, so restart them. A task may now have a partition in an input
     // where it had none, or must expect watermark markers from more upstream tasks.
@@ -350,6 +350,15 @@ export class Worker implements AsyncDisposable {
     // Report the new task counts to the group. Skip this while the global tables are loading, because the worker must
     // not join the group before they are ready.
     if (this.globals !== null) this.group.share(this.rollout.works)
+  }
+
+  /** Tasks share batches and offsets only as long as the placements and the cluster stay the same. */
+  private createShared(): NonNullable<LoopDeps['shared']> {
+    const { world, client, topology, placements, settings } = this.deps
+    return {
+      readers: new SharedReaders({ world, client, tasksOf: (topic, records) => placements.tasksOf(topic, records) }),
+      offsets: new GroupOffsets({ world, client, application: topology.name, intervalMs: groupOffsetsMs(settings) }),
+    }
   }
 
   private start(task: WorkPart): void {
@@ -366,6 +375,7 @@ export class Worker implements AsyncDisposable {
         partition: task.part,
         group: this.group,
         members: this.members,
+        share: () => this.shared,
         ready,
         watch: this.watch,
         turn: (signal) => this.rollout.awaitTurn(signal).then(() => globals.loaded(signal)),
@@ -420,29 +430,4 @@ export class Worker implements AsyncDisposable {
     if (subTopology === undefined) throw new Error(`the topology has no part ${work}`)
     return subTopology
   }
-}
-
-function explainError(group: string, error: Error): Error {
-  if (!(error instanceof KafkaError && error.code === ErrorCode.INCONSISTENT_GROUP_PROTOCOL)) return error
-  return new MillraceError('REQUEST_REFUSED', `The group ${group} has members that are not workers of this library.`, {
-    cause: error,
-    fix: 'Stop them first if they are an earlier version of the application, or rename the application.',
-  })
-}
-
-/**
- * Returns the authorization error behind `error`, or `error` itself if there is none. If `describe` was denied, the
- * result names the `read` or `write` permission that the application really needs, so that one ACL command fixes it.
- */
-function unwrapDenial(error: Error, { name, nodes }: Topology, deadLetterTopic: string | null): Error {
-  const denial = findAuthorizationError(error)
-  if (!(denial instanceof AuthorizationError)) return denial ?? error
-  const { resourceType, resourceName = '' } = denial.missing[0] ?? {}
-  if (resourceType === 'group') return resourceName === name ? denial.needing('read') : denial
-  if (resourceType !== 'topic') return denial
-  const uses = (kind: 'source' | 'sink'): boolean =>
-    nodes.some((node) => node.kind === kind && node.topic === resourceName)
-  if (uses('source')) return denial.needing('read')
-  if (uses('sink') || resourceName === deadLetterTopic) return denial.needing('write')
-  return resourceName.startsWith(`${name}-`) ? denial.needing('read') : denial
 }

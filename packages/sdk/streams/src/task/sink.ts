@@ -1,9 +1,9 @@
 import type { Format, FormatContext } from '@millrace/client'
 import type { Receive, SinkNode } from '../graph/node.ts'
 import { SmallJson } from '../json/small-json.ts'
-import { Row } from '../row.ts'
+import { Row, Tombstone } from '../row.ts'
 import { encodeAsRead } from './as-read.ts'
-import { ADDED_TERMS, OLD_VALUE, REMOVED_TERMS, withoutDescriptions } from './source.ts'
+import { ADDED_TERMS, OLD_VALUE, REMOVED_TERMS, TOMBSTONE, withoutDescriptions } from './source.ts'
 import type { PendingWork } from './step-context.ts'
 import type { OutputRecord } from './task-options.ts'
 import {
@@ -28,7 +28,11 @@ export interface Destination {
  * something first, such as a schema, the row waits, and so do all later rows, to preserve the order.
  */
 export function sinkOperator(given: SinkNode, to: Destination, pending: PendingWork): Receive {
-  const node = { ...given, key: SmallJson.for(given.key), value: SmallJson.for(given.value) }
+  const node = {
+    ...given,
+    key: SmallJson.for(given.key),
+    value: SmallJson.for(given.value, { keepsTypes: given.role !== 'topic' }),
+  }
   const write = node.role === 'topic' ? resultWriter(node, to) : changeWriter(node, to)
   const mayLoad = node.key.prepareEncode !== undefined || node.value.prepareEncode !== undefined
   /** The queued rows. The first is waiting for its format to load, and the rest wait behind it. */
@@ -124,6 +128,8 @@ function encode({ topic, role, key, value, partitionOf, partitionKey }: SinkNode
   const old = role === 'repartition' ? row.old : null
   let headers = withoutDescriptions(row.headers, { key, value })
   if (old !== null) headers = [...headers, { key: OLD_VALUE, value: encodeField(old, value, { topic, part: 'value' }) }]
+  else if (row.value === null && role === 'repartition' && row instanceof Tombstone)
+    headers = [...headers, { key: TOMBSTONE, value: null }]
   return {
     topic,
     key: encodeField(row.key, key, { topic, part: 'key' }),

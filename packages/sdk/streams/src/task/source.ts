@@ -3,15 +3,18 @@ import { isEnvironmentError } from '../errors.ts'
 import type { SourceNode } from '../graph/node.ts'
 import type { SubTopology } from '../graph/topology.ts'
 import { SmallJson } from '../json/small-json.ts'
-import { isTime, Row } from '../row.ts'
+import { isTime, Row, Tombstone } from '../row.ts'
 import { isJson } from './as-read.ts'
 import { type Clock, InputWatermark, isPlausible, type Marker, readMarker, RepartitionWatermark } from './event-time.ts'
-import { isForeign, MergedWatermark } from './merged-watermark.ts'
+import { isForeign, MergedWatermark, unreadPartition } from './merged-watermark.ts'
 import type { TaskOptions } from './task-options.ts'
 import { ownTime } from './topic-limits.ts'
 
 /** The header that carries the old value of a table change through a repartition topic. */
 export const OLD_VALUE = 'millrace-old'
+
+/** The header that tells a `Tombstone` in a repartition topic from a record whose value is null. */
+export const TOMBSTONE = 'millrace-tombstone'
 
 /**
  * The name prefixes of two headers of a table change. One carries what the new value adds to an aggregate, and the
@@ -51,16 +54,17 @@ export class Source {
   /** Caches the record that `eventTime` decoded, until `read` consumes it. */
   private head: { readonly record: ConsumedRecord; readonly row: Row | null } | null = null
 
-  constructor(node: SourceNode, { subTopology, now, idleMs, commitMs = 0, times, writers, scattered }: TaskOptions) {
+  constructor(node: SourceNode, task: TaskOptions) {
+    const { subTopology, now, idleMs, commitMs = 0, times, writers, merged, trustsTimestamps } = task
     // Make the idle timeout cover two commit intervals. A record reaches a repartition topic's readers only when it is
     // committed. With a shorter timeout, the input could be declared idle, and windows closed, while a record is still
     // waiting for that commit.
     const timeoutMs = node.at === 'arrival' ? ARRIVAL_IDLE_MS + 2 * commitMs : Math.max(idleMs, 2 * commitMs)
-    const options = { now, idleMs: timeoutMs, times: times?.[node.name] ?? {} }
-    const value = SmallJson.for(node.value, { keepsDigits: subTopology.stores.length > 0 })
-    this.node = { ...node, key: SmallJson.for(node.key), value }
+    const options = { now, idleMs: timeoutMs, times: times?.[node.name] ?? {}, trustsTimestamps }
+    const value = SmallJson.for(node.value, { keepsTypes: node.role === 'repartition' })
+    this.node = { ...node, key: SmallJson.for(node.key, { keepsTypes: false }), value }
     this.keepMs = node.role === 'repartition' ? -Infinity : maxRetention(node, subTopology)
-    const partitions = scattered?.get(node.topic)
+    const partitions = merged?.get(node.topic)
     this.watermark =
       node.role === 'repartition'
         ? new RepartitionWatermark(writers[node.topic] ?? [], node.delayMs ?? 0, options)
@@ -76,7 +80,15 @@ export class Source {
 
   /** Advances the source's clock. `unread` lists the topics that have unprocessed records. */
   advance(clock: Clock, unread: readonly string[]): void {
-    this.partition.hasUnread = unread.includes(this.node.topic)
+    const {
+      watermark,
+      node: { topic },
+    } = this
+    this.partition.hasUnread = unread.includes(topic)
+    if (watermark instanceof MergedWatermark) {
+      const all = new Set(unread)
+      watermark.unread = watermark.unread.map((_, partition) => all.has(unreadPartition({ topic, partition })))
+    }
     this.watermark.update(clock, this.partition)
   }
 
@@ -100,7 +112,7 @@ export class Source {
     else if (typeof this.node.at === 'function')
       try {
         if (this.head?.record !== record) this.head = { record, row: readRow(this.node, record, now) }
-        time = this.head.row?.timestamp ?? -Infinity
+        time = record.value === null ? -Infinity : (this.head.row?.timestamp ?? -Infinity)
       } catch {
         // Ignore the error here, because `read` will report it.
         return -Infinity
@@ -124,15 +136,16 @@ export class Source {
       }
       const { from, time, isIdle } = marker
       watermark.marker(isPlausible(time ?? 0, clock.realTime) ? marker : { from, time: null, isIdle }, now)
-    } else if (watermark instanceof MergedWatermark && isForeign(record)) {
-      const time = node.at === 'arrival' ? now : this.eventTime(record, clock.realTime)
-      if (time > -Infinity) watermark.record(time, record.timestamp, clock, record.partition)
     } else {
-      this.head = null
-      row = head?.record === record ? head.row : readRow(node, record, Math.max(now, watermark.time))
-      if (row !== null && watermark instanceof MergedWatermark)
-        watermark.record(row.timestamp, record.timestamp, clock, record.partition)
-      else if (row !== null) watermark.record(row.timestamp, record.timestamp, clock)
+      let time = -Infinity
+      if (isForeign(record)) time = node.at === 'arrival' ? now : this.eventTime(record, clock.realTime)
+      else {
+        this.head = null
+        row = head?.record === record ? head.row : readRow(node, record, Math.max(now, watermark.time))
+        time = row?.timestamp ?? time
+      }
+      const hasTime = time > -Infinity && (record.value !== null || (node.role !== 'stream' && row !== null))
+      if (hasTime) watermark.record(time, node.at === 'arrival' ? time : record.timestamp, clock, record.partition)
     }
     watermark.update(clock, this.partition)
     return row
@@ -193,9 +206,14 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
 }
 
 /** Decodes a record. Returns null for a tombstone that a stream skips. Throws what the formats throw. */
-export function readRow({ role, key, value, at }: SourceNode, record: ConsumedRecord, now: number): Row | null {
+export function readRow(
+  { role, key, value, at, skipsTombstones }: SourceNode,
+  record: ConsumedRecord,
+  now: number,
+): Row | null {
   const { topic, headers: all } = record
-  if (record.value === null && role === 'stream') return null
+  const isTombstone = record.value === null && role === 'stream'
+  if (isTombstone && (skipsTombstones === true || record.key === null)) return null
   const decoded = {
     key: record.key === null ? null : key.decode(record.key, { topic, part: 'key', headers: all }),
     value: record.value === null ? null : value.decode(record.value, { topic, part: 'value', headers: all }),
@@ -203,6 +221,7 @@ export function readRow({ role, key, value, at }: SourceNode, record: ConsumedRe
   const bytes = isJson(value) ? record.value : null
   if (role === 'repartition') return repartitionedRow({ key: decoded.key, value: decoded.value, bytes }, value, record)
   const headers = withoutDescriptions(all, { key, value })
+  if (isTombstone) return new Tombstone(decoded.key, { timestamp: record.timestamp, headers })
   const timestamp =
     at === 'timestamp' ? record.timestamp : at === 'arrival' ? now : toEventTime(at(decoded.value, headers))
   return new Row(decoded.key, decoded.value, { timestamp, headers, value: decoded.value, bytes })
@@ -223,6 +242,8 @@ function repartitionedRow(
   record: ConsumedRecord,
 ): Row {
   const { timestamp, headers } = ownTime(record)
+  if (value === null && headers.at(-1)?.key === TOMBSTONE)
+    return new Tombstone(key, { timestamp, headers: headers.slice(0, -1) })
   const before = readOldValue(headers)
   if (before === null) return new Row(key, value, { timestamp, headers, value, bytes })
   const old = format.decode(before, { topic: record.topic, part: 'value' })

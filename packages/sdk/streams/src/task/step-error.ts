@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import type { ConsumedRecord } from '@millrace/client'
 import type { Receive } from '../graph/node.ts'
-import type { StreamRecord } from '../row.ts'
+import type { Row, StreamRecord } from '../row.ts'
 
 /** A record could not be decoded, processed or encoded. `cause` is the error of the user function or of the format. */
 export class StepError extends Error {
@@ -16,6 +16,8 @@ export class StepError extends Error {
   readonly record: StreamRecord | null
   /** The input record that led to the error, or null if a timer did. */
   readonly input: ConsumedRecord | null
+  /** The index of the input on which the step has received `record`, if that call failed. @internal */
+  side: number | undefined
 
   constructor(
     step: string,
@@ -27,6 +29,23 @@ export class StepError extends Error {
     this.step = step
     this.record = record
     this.input = input
+  }
+}
+
+/** The rows for which a step has had effects before it failed. Processing them again would repeat these. */
+export const PARTLY_EMITTED: WeakSet<StreamRecord> = new WeakSet()
+
+/** Emits the results of a row, which come from an iterator that can throw. */
+export function emitResults<T>(row: Row | undefined, results: Iterable<T>, emit: (result: T) => void): void {
+  let hasEmitted = false
+  try {
+    for (const result of results) {
+      emit(result)
+      hasEmitted = true
+    }
+  } catch (error) {
+    if (hasEmitted && row !== undefined) PARTLY_EMITTED.add(row)
+    throw error
   }
 }
 
@@ -51,10 +70,10 @@ export class StepErrors {
   }
 
   /** Reports an error to the host. Returns normally if the row is skipped, and throws if the task must stop. */
-  fail(step: string, record: StreamRecord | null, error: unknown): void {
+  fail(step: string, record: StreamRecord | null, error: unknown, side?: number): void {
     if (this.stop === null)
       try {
-        return this.decide(new StepError(step, { record, input: this.input }, error))
+        return this.decide(Object.assign(new StepError(step, { record, input: this.input }, error), { side }))
       } catch (thrown) {
         this.stop = { error: thrown }
       }
@@ -70,8 +89,17 @@ export class StepErrors {
       try {
         receive(row, input)
       } catch (error) {
-        this.fail(step, row, error)
+        this.fail(step, row, error, input)
       }
+    }
+  }
+
+  /** Like `guard`, for a row that a step has kept or made itself. */
+  attempt(step: string, row: Row, receive: (row: Row) => void): void {
+    try {
+      receive(row)
+    } catch (error) {
+      this.fail(step, row, error)
     }
   }
 

@@ -56,6 +56,8 @@ export interface TaskHost {
    * as the test driver does, the mistake fails the current record instead.
    */
   readonly warn?: (message: string) => void
+  /** Keeps a late record that no step reads. */
+  late?(error: StepError): void
   /**
    * Handles a record, window or timer that cannot be decoded, processed or encoded. Returning skips it, and throwing
    * stops the task.
@@ -91,12 +93,12 @@ export interface TaskOptions {
    * it. Without this option, `set` is faster, but such a value makes the whole `commit` throw.
    */
   readonly checksState?: boolean
-  /** See `StoreOptions.strictGuards`. */
-  readonly strictGuards?: boolean | undefined
+  /** See `PartitionOptions.trustsTimestamps`. */
+  readonly trustsTimestamps?: boolean
   /** For each repartition topic that the sub-topology reads: the ids of the tasks that write to it. */
   readonly writers: Readonly<Record<string, readonly string[]>>
   /** The partition count of each input topic of which the task reads all partitions. */
-  readonly scattered?: ReadonlyMap<string, number>
+  readonly merged?: ReadonlyMap<string, number>
   /** Whether record keys such as `{ a, b }` and `{ b, a }`, which differ only in field order, count as equal. */
   readonly hasSortedKeys?: boolean | undefined
   /**

@@ -1,6 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
 import type { Receive, SinkNode, StepNode } from '../graph/node.ts'
-import { changelogTopic } from '../graph/topology.ts'
+import { changelogTopic, dropsLate } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
 import { Changes } from './changes.ts'
 import { type Clock, finite, isPlausible, type Marker, resultTime, type StepWatermark } from './event-time.ts'
@@ -8,17 +8,18 @@ import { FanOut } from './fan-out.ts'
 import { followedBy, Jobs } from './jobs.ts'
 import { KeyScan } from './key-scan.ts'
 import { keyText, withSortedFields } from './keys.ts'
-import { LongKeys } from './long-keys.ts'
+import { isForeign } from './merged-watermark.ts'
 import { Pending } from './pending.ts'
+import { Redeliveries } from './redeliveries.ts'
 import { sinkOperator } from './sink.ts'
 import { firstRecord, joinedFirst, Source } from './source.ts'
 import type { PendingWork, StepContext } from './step-context.ts'
-import { StepErrors } from './step-error.ts'
+import { StepError, StepErrors } from './step-error.ts'
 import { StepTimers } from './step-timers.ts'
 import { type ReadCommitted, type Store, TaskStore } from './store.ts'
 import type { TaskHost, TaskOptions, TaskCommit } from './task-options.ts'
 import { NO_LIMITS, type TopicLimits } from './topic-limits.ts'
-import { forwarder, type Receivers, STEP_SUFFIX, stepWatermarks } from './wiring.ts'
+import { forwarder, type Receivers, STEP_SUFFIX, stepWatermarks, withTombstones } from './wiring.ts'
 
 /**
  * Runs one sub-topology for one partition. A task has no threads, promises or clocks of its own: `process` supplies
@@ -55,7 +56,7 @@ export class Task {
    */
   private readonly markers = new Map<string, string>()
   private readonly changes: Changes
-  private readonly longKeys: LongKeys
+  private readonly redeliveries: Redeliveries
   /** The function that expires overdue values, for each table with a TTL. */
   private readonly expirers = new Map<string, StepContext['expireJoined']>()
   private readonly equalKey: StepContext['equalKey']
@@ -97,14 +98,12 @@ export class Task {
         const read: ReadCommitted = (key) => host.read(spec.name, key)
         const topic = changelogTopic(application, spec)
         const limits = (): TopicLimits => this.limits(topic)
-        const guards = { freezes, checks, strictGuards: options.strictGuards === true, warn: host.warn }
-        return [spec.name, new TaskStore(spec, topic, { read, capacity, limits, mayRepeat, ...guards })]
+        return [spec.name, new TaskStore(spec, topic, { read, capacity, limits, mayRepeat, freezes, checks })]
       }),
     )
     this.equalKey = options.hasSortedKeys === true ? withSortedFields : (key) => key
     this.keyId = (key) => keyText(this.equalKey(key))
     this.changes = new Changes(this.keyId)
-    this.longKeys = new LongKeys(options)
     this.sinks = subTopology.sinks
     this.sources = subTopology.sources.map((node) => new Source(node, options))
     this.ordering = joinedFirst(this.sources, subTopology)
@@ -113,10 +112,15 @@ export class Task {
     this.forwarders = new Map(
       this.sources.map((source) => [source, forwarder(subTopology, { node: source.node.name }, receivers)]),
     )
+    const { errors, forwarders, stores } = this
+    this.redeliveries = new Redeliveries(options, { errors, forwarders, receivers, stores })
   }
 
   /** Picks the record to process next. `heads` holds the next record of each topic that has one. */
   first(heads: readonly ConsumedRecord[]): ConsumedRecord | undefined {
+    // The end of another task's batch shows nothing about the next record of its topic.
+    const foreign = heads.find(isForeign)
+    if (foreign !== undefined) return foreign
     for (const source of this.sources) source.noteEnd(heads, this.clock)
     return heads.length > 1 ? firstRecord(this.ordering, heads, this.clock.realTime) : heads[0]
   }
@@ -135,8 +139,9 @@ export class Task {
     errors.beginCall()
     errors.input = record
     try {
+      const isRedelivered = record.headers.length > 0 && this.redeliveries.receive(record)
       for (const source of this.sources)
-        if (source.node.topic === record.topic && this.read(source, record)) hasMoved = true
+        if (!isRedelivered && source.node.topic === record.topic && this.read(source, record)) hasMoved = true
     } finally {
       errors.input = null
     }
@@ -157,7 +162,7 @@ export class Task {
     const monotonic = Math.max(this.clock.now, now)
     this.clock = { now: monotonic, realTime: Math.max(monotonic, wallClock) }
     this.wallClock = wallClock
-    for (const source of this.sources) source.advance(this.clock, this.isNew ? [source.node.topic] : unread)
+    for (const source of this.sources) source.advance(this.clock, this.isNew ? [source.node.topic, ...unread] : unread)
     this.isNew = false
     this.pending.advance(this.clock.now)
     if (!this.hasWallTimersLeft) this.wallTimers = wallClock
@@ -282,7 +287,7 @@ export class Task {
       else if (node.kind === 'sink') {
         const send: TaskHost['send'] = (record) => {
           if (node.role !== 'topic') this.markers.set(node.topic, '')
-          host.send(this.longKeys.restore(node, record, errors.input))
+          host.send(record)
         }
         const to = { send, limits: () => this.limits(node.topic), now: () => this.wallClock }
         receivers.set(node.name, errors.guard(node.name, sinkOperator(node, to, this.pendingWork(node.name))))
@@ -301,6 +306,10 @@ export class Task {
       : undefined
     const joined = new Set(options.subTopology.steps.flatMap(({ reads }) => (reads.includes(node.name) ? reads : [])))
     joined.delete(node.name)
+    const late = dropsLate(options.subTopology, node)
+      ? (row: Row): void =>
+          host.late?.(new StepError(node.name, { record: row, input: errors.input }, 'the record is late'))
+      : forwarder(options.subTopology, { node: node.name, output: 'late' }, receivers)
     const context: StepContext = {
       partition: options.partition,
       pending: this.pendingWork(node.name),
@@ -308,6 +317,10 @@ export class Task {
       store: <K, V>(name: string) => (this.stores.get(name) ?? host.global(name)) as Store<K, V>,
       hasStore: (name) => this.stores.has(name),
       receiver: (name) => receivers.get(name) as Receive,
+      late: (row) => {
+        context.count('late')
+        late(row)
+      },
       emitEach: this.fanOut.createEmitter(node),
       adopting: this.adopting,
       lookups: { hasFailed: false, needsHeaders: false },
@@ -325,7 +338,7 @@ export class Task {
       wallClock: () => this.wallClock,
       gracePeriods: gracePeriods ?? [node.lateMs ?? 0],
       input: () => errors.input,
-      resume: (row, input, receive) => errors.within(input, () => errors.guard(node.name, receive)(row, 0)),
+      resume: (row, input, receive) => errors.within(input, () => errors.attempt(node.name, row, receive)),
       changes: this.changes,
       expireJoined: (key, time) => joined.forEach((table) => this.expirers.get(table)?.(key, time)),
       onJoinedChange: (expire) =>
@@ -339,7 +352,7 @@ export class Task {
     const timers: StepTimers = new StepTimers(node, { watermark, jobs, context, options })
     const receive = node.create(context)
     if (timers.isUsed) this.timers.unshift(timers)
-    return receive
+    return withTombstones(receive, node, { subTopology: options.subTopology, context })
   }
 
   private scan<K>(name: string, { host, pageSize = 256, sampleKeys }: TaskOptions): KeyScan<K> {
@@ -363,9 +376,7 @@ export class Task {
     const { time, isIdle } = source.watermark
     let row: Row | null = null
     try {
-      const decoded = source.read(record, this.clock)
-      this.longKeys.check(source.node, record)
-      row = decoded
+      row = source.read(record, this.clock)
     } catch (error) {
       this.errors.fail(source.node.name, null, error)
     }

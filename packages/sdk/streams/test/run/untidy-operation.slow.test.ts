@@ -22,7 +22,7 @@ it('an input behind an open transaction stays unread after the others have stopp
   const deps = {
     world: PROCESS,
     client,
-    settings: { clock: null },
+    settings: { clock: null, log: LOG },
     idleMs: 100,
     watch: { outage: { isRecent: false } },
   }
@@ -75,15 +75,15 @@ it.each([
   expect((await cluster.records('copies', { count: 2 })).slice(0, 2).map(({ value }) => value)).toEqual(copies)
 })
 
-it('with strict guards, only the record fails whose value the state would change', async () => {
+it('only the record fails whose value the state cannot hold', async () => {
   const records = ['1', 'tea', '2'].map((value) => ({ ...ORDER, value }))
   await using cluster = await startCluster({ topics: { orders: { records } }, timeoutMs: 60_000 })
   const app = streams('shop')
   app
     .stream('orders')
-    .aggregate('amounts', { all: collect((value) => Number(Buffer.from(value).toString())) })
+    .aggregate('amounts', { all: collect((value) => Number(Buffer.from(value).toString()) || /no number/) })
     .to('out')
-  const options = { stateDir: await stateFolder(), strictGuards: true, onError: { deadLetter: 'failed' }, log: LOG }
+  const options = { stateDir: await stateFolder(), onError: { deadLetter: 'failed' }, log: LOG }
   await using _ = await startWorker(cluster, app, options)
   expect((await cluster.records('out', { count: 2 })).at(-1)?.value).toBe('{"all":[1,2]}')
   expect(await cluster.records('failed', { count: 1 })).toMatchObject([{ value: 'tea' }])

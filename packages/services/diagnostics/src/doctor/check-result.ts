@@ -19,7 +19,6 @@ export interface CheckResult {
     | 'bucket'
     | 'backups'
     | 'settings'
-    | 'guards'
     | 'versions'
     | 'clocks'
     | 'permissions'

@@ -1,32 +1,51 @@
 import { MillraceError, isRetriable } from '@millrace/base'
-import { type ConsumedRecord, isAccessError } from '@millrace/client'
-import type { SubTopology } from '../../graph/topology.ts'
+import { type ConsumedRecord, isAccessError, type RecordHeader } from '@millrace/client'
+import { lateTopic, type SubTopology, type Topology } from '../../graph/topology.ts'
+import { orNothing } from '../../steps/tables.ts'
+import {
+  planRedelivery,
+  type Redelivery,
+  redeliveryHeader,
+  Undeliverable,
+  withoutRedelivery,
+} from '../../task/redelivery-plan.ts'
 import type { StepError } from '../../task/step-error.ts'
 import type { OutputRecord } from '../../task/task-options.ts'
 import { RefusedError } from '../../task/topic-limits.ts'
-import { deadLetter } from './dead-letter.ts'
+import { deadLetter, type DeadLetterTopic } from './dead-letter.ts'
 import type { RunSettings } from '../options.ts'
 import type { WrittenTopics } from '../commit/written-topics.ts'
 import type { World } from '../world.ts'
 
 export interface FailureDeps {
   readonly world: World
+  readonly topology: Topology
+  readonly partition: number
   readonly subTopology: SubTopology
   readonly settings: Pick<RunSettings, 'onError' | 'log'>
   readonly written: WrittenTopics
   readonly send: (record: OutputRecord) => void
 }
 
+type WayBack = Pick<DeadLetterTopic, 'sentBackWith' | 'origin'>
+
+/** A dead letter takes further failures of its record until their headers are longer than this and than the record. */
+const HEADER_BYTES = 16_384
+
 /** Applies `onError` to the errors of records, windows and timers. */
 export class Failures {
   private readonly deps: FailureDeps
   /** Whether a record was dropped or changed since the last commit because of the limits of a topic. */
   private dependsOnLimits = false
-  /**
-   * The input records for which a dead letter has been written. One input record can fail several times, for example
-   * after `flatMap`. It must get only one dead letter, or a redrive would process the record several times.
-   */
-  private readonly deadLettered = new WeakSet<ConsumedRecord>()
+  /** The records with a dead letter that is sent back as it is. A second one would process the record twice. */
+  private readonly whole = new WeakSet<ConsumedRecord>()
+  /** How often each record has failed in a step that its dead letter names. */
+  private readonly counts = new WeakMap<ConsumedRecord, number>()
+  /** The last dead letter, which collects the steps at which its record continues. */
+  private open:
+    | { readonly error: StepError; readonly topic: string; readonly headers: RecordHeader[]; room: number }
+    | undefined
+  private readonly lateSteps = new Set<string>()
 
   constructor(deps: FailureDeps) {
     this.deps = deps
@@ -34,7 +53,7 @@ export class Failures {
 
   /** Applies `onError` to an error, and throws if the task has to stop. */
   handle(error: StepError): void {
-    const { settings, subTopology, written, send } = this.deps
+    const { settings, subTopology } = this.deps
     const { onError, log } = settings
     const { cause, step, input } = error
     // Bypass `onError` for errors that are not the record's fault: unreadable state, or a schema registry that is
@@ -46,16 +65,64 @@ export class Failures {
     if (onError === 'fail') throw error
     log.warn({ error }, onError === 'skip' ? 'record skipped' : 'record sent to the dead letter topic')
     if (cause instanceof RefusedError) this.dependsOnLimits = true
-    if (onError === 'skip' || (input !== null && this.deadLettered.has(input))) return
-    const { deadLetter: topic } = onError
+    if (onError === 'skip') return
+    const topic = onError.deadLetter
+    // A record that was sent back, and has not reached its steps, still has the same way to go.
+    if (cause instanceof Undeliverable) return this.write(topic, error, {})
+    const plan = planRedelivery(this.deps.topology, subTopology, error)
+    if (plan !== 'as it is') return this.redeliver(topic, error, plan)
+    if (input === null || this.whole.has(input)) return
+    this.whole.add(input)
+    this.write(topic, error, { sentBackWith: withoutRedelivery(input.headers) })
+  }
+
+  private redeliver(topic: string, error: StepError, plan: Redelivery | null): void {
+    const { input } = error
+    const failure = (input ? (this.counts.get(input) ?? 0) : 0) + 1
+    const header = plan && orNothing(() => redeliveryHeader({ ...plan, failure })).value
+    if (header === null) return this.write(topic, error, { sentBackWith: null })
+    if (input === null) {
+      const internal = this.deps.subTopology.sources.find(({ role }) => role === 'repartition')
+      const origin = internal && { topic: internal.topic, partition: this.deps.partition }
+      return this.write(topic, error, { sentBackWith: origin ? [header] : null, origin })
+    }
+    this.counts.set(input, failure)
+    if (this.open?.error.input !== input || this.open.room <= 0) this.flush()
+    const room = Math.max(HEADER_BYTES, input.value?.length ?? 0)
+    this.open ??= { error, topic, headers: [...withoutRedelivery(input.headers)], room }
+    this.open.headers.push(header)
+    this.open.room -= header.value?.length ?? 0
+  }
+
+  /** Writes the dead letter that is still collecting failures. */
+  flush(): void {
+    const { open } = this
+    this.open = undefined
+    if (open !== undefined) this.write(open.topic, open.error, { sentBackWith: open.headers })
+  }
+
+  /** Keeps a late record, in the form of a dead letter. */
+  keepLate(error: StepError): void {
+    const topic = lateTopic(this.deps.topology.name)
+    // One warning for each step is enough, because the metrics count the records.
+    if (!this.lateSteps.has(error.step))
+      this.deps.settings.log.warn({ step: error.step }, `late records are written to ${topic}: raise the option late`)
+    this.lateSteps.add(error.step)
+    // It would only be late again, after the earlier steps had counted it twice.
+    this.write(topic, error, { sentBackWith: null })
+  }
+
+  private write(topic: string, error: StepError, wayBack: WayBack): void {
+    const { world, written, send } = this.deps
+    this.flush()
     const { record, isChanged } = deadLetter(error, {
       topic,
       limits: written.limits(topic),
-      now: this.deps.world.wallMs(),
+      now: world.wallMs(),
+      ...wayBack,
     })
     if (isChanged) this.dependsOnLimits = true
     send({ ...record, topic })
-    if (input !== null) this.deadLettered.add(input)
   }
 
   /**
@@ -63,6 +130,7 @@ export class Failures {
    * rejects if they have changed. The task then reprocesses the records, which the topic may now accept.
    */
   async confirm(): Promise<void> {
+    this.flush()
     if (!this.dependsOnLimits) return
     this.dependsOnLimits = false
     if (await this.deps.written.read())

@@ -7,21 +7,24 @@ import type { GracePeriodHistory, OutputRecord, TaskHost, TaskOptions } from '..
 import { Task } from '../../task/task.ts'
 import { CommitRecords } from '../commit/commit-records.ts'
 import { CommitWait } from '../commit/commit-wait.ts'
+import { Purge } from '../commit/purge.ts'
 import { Failures } from './failures.ts'
 import { eachPartition, type InputPosition } from '../input/input.ts'
 import { Inputs, type InputsDeps } from '../input/inputs.ts'
 import { MarkerWriter } from '../commit/markers.ts'
 import type { RunSettings } from '../options.ts'
 import type { Placements } from '../partitions/placements.ts'
-import { openReaders } from '../partitions/readers.ts'
+import { type GroupOffsets, groupOffsetsMs } from '../partitions/group-offsets.ts'
+import type { SharedReaders } from '../input/shared-readers.ts'
 import type { CommitRecord, Outputs } from '../commit/outputs.ts'
 import { changelogEnds } from '../resume/changelog-ends.ts'
-import { offsetsToCommit, type Progress } from '../resume/progress.ts'
+import { offsetsToCommit, positionText, type Progress } from '../resume/progress.ts'
 import { readSampleKeys } from '../input/sample-keys.ts'
 import type { State } from '../state/state.ts'
 import { prepareSchemas } from '../versions/schema-check.ts'
 import { rereadTables, tableSchemas } from '../versions/table-schemas.ts'
-import { type PartitionCounts, countTasks } from '../topics.ts'
+import type { PartitionCounts } from '../partitions/counts.ts'
+import { countTasks } from '../topics.ts'
 import { Turn } from './turn.ts'
 import { WrittenTopics } from '../commit/written-topics.ts'
 import { nextTurn, type World } from '../world.ts'
@@ -46,6 +49,8 @@ export interface LoopDeps extends TaskDeps, Pick<InputsDeps, 'watch'> {
   readonly state: State
   readonly outputs: Pick<Outputs, 'commit'>
   readonly progress: Progress
+  /** What the tasks of a worker share for their merged inputs. */
+  readonly shared?: { readonly readers: SharedReaders; readonly offsets: GroupOffsets }
   readonly gracePeriods: GracePeriodHistory
   /** The limits of the topics that the task writes to. Default: no limits. */
   readonly written?: WrittenTopics
@@ -84,7 +89,6 @@ const REPARTITION_POLL_MS = 200
 const MIN_PAUSE_MS = 5
 /** How often the clock advances while a commit waits for asynchronous steps. */
 const CLOCK_MS = 50
-const PURGE_MS = 20_000
 
 /**
  * The main loop of a task, which processes records and commits periodically. After an error, the loop is discarded, and
@@ -98,9 +102,11 @@ export class TaskLoop implements Disposable {
   private readonly written: WrittenTopics
   private readonly markers: MarkerWriter
   private readonly failures: Failures
+  private readonly purge: Purge
   private readonly commitRecords: CommitRecords
   private readonly prepare: ReturnType<typeof preparation>
   private readonly changelogEnds: ReturnType<typeof changelogEnds>
+  private readonly isMerging: boolean
   private readonly pollMs: number
   private records: CommitRecord[] = []
   /** The size of the values that were read and written since the last commit. */
@@ -116,13 +122,8 @@ export class TaskLoop implements Disposable {
    */
   private isSettling = false
   private committedAt: number
-  /**
-   * When the repartition topics were last purged. The initial value makes the first commit trigger a purge, because a
-   * worker that restarts often would otherwise never purge them.
-   */
-  private purgedAt = -Infinity
 
-  private constructor(deps: LoopDeps & Pick<InputsDeps, 'readers'>, sampleKeys: ReadonlyMap<string, unknown>) {
+  private constructor(deps: LoopDeps, sampleKeys: ReadonlyMap<string, unknown>) {
     const { topology, subTopology, partition, progress, idleMs, settings } = deps
     this.deps = deps
     this.turn = new Turn(deps.world)
@@ -130,10 +131,15 @@ export class TaskLoop implements Disposable {
     const written = (this.written = deps.written ?? new WrittenTopics(deps, [], settings.log))
     this.markers = new MarkerWriter(deps.world, deps.counts, written)
     this.failures = new Failures({ ...deps, written, send: (record) => this.send(record) })
+    this.purge = new Purge(deps)
     this.commitRecords = new CommitRecords(deps, written)
     this.changelogEnds = changelogEnds(deps, progress)
     this.prepare = preparation(subTopology.sources)
-    this.pollMs = subTopology.sinks.some(({ role }) => role === 'repartition') ? REPARTITION_POLL_MS : POLL_INTERVAL_MS
+    this.isMerging = progress.offsets.some(({ merged }) => merged !== undefined)
+    this.pollMs = Math.min(
+      subTopology.sinks.some(({ role }) => role === 'repartition') ? REPARTITION_POLL_MS : POLL_INTERVAL_MS,
+      this.isMerging ? groupOffsetsMs(settings) : Infinity,
+    )
     const writers = writerTasks(topology, subTopology, (writer) => countTasks(writer, deps.counts))
     this.task = new Task({
       application: topology.name,
@@ -150,25 +156,21 @@ export class TaskLoop implements Disposable {
       // Expect watermark markers only from topics in which this task has a partition. A repartition topic can have
       // fewer partitions than the other inputs, so some tasks never receive its markers.
       writers: Object.fromEntries(progress.offsets.map(({ topic }) => [topic, writers[topic] ?? []])),
-      scattered: new Map(
-        progress.offsets.flatMap(({ topic, scattered }) => (scattered ? [[topic, scattered.offsets.length]] : [])),
-      ),
+      merged: new Map(progress.offsets.flatMap(({ topic, merged }) => (merged ? [[topic, merged.starts.length]] : []))),
       gracePeriods: deps.gracePeriods,
       checksState: written.checksState,
-      strictGuards: settings.strictGuards,
       times: progress.times,
       adopting: progress.adopting,
     })
     this.inputs = new Inputs(deps, progress.offsets, idleMs / 2)
-    this.committed = JSON.stringify([progress.offsets, progress.adopting ?? []])
+    this.committed = positionText(progress.offsets, progress.adopting ?? [])
     this.progress = progress
   }
 
   static async create(deps: LoopDeps): Promise<TaskLoop> {
     const storeSchemas = await prepareSchemas(deps.client, deps.topology, 'task')
     await storeSchemas()
-    const readers = await openReaders(deps, deps.progress.offsets)
-    const loop = new TaskLoop({ ...deps, readers }, await readSampleKeys(deps))
+    const loop = new TaskLoop(deps, await readSampleKeys(deps))
     await loop.load().catch((error: unknown) => {
       loop[Symbol.dispose]()
       throw error
@@ -199,6 +201,7 @@ export class TaskLoop implements Disposable {
     const { ending, dropped } = this.deps
     const stop = (): void => inputs.changed()
     ending.addEventListener('abort', stop, { once: true })
+    using member = this.isMerging ? this.deps.shared?.offsets.join(ending) : undefined
     try {
       while (!ending.aborted) {
         this.advance()
@@ -207,6 +210,8 @@ export class TaskLoop implements Disposable {
         await this.pause({ isBusy, ms: this.pauseMs })
       }
       if (!dropped.aborted) await this.commit()
+      await member?.leave()
+      if (member !== undefined && !dropped.aborted) await this.commit()
     } finally {
       ending.removeEventListener('abort', stop)
     }
@@ -337,7 +342,7 @@ export class TaskLoop implements Disposable {
         client.trace(record, this.task.process.bind(this.task, record), { group: topology.name, requireParent: true })
       if (isOwn) this.counts.records++
       this.bytes += record.value?.length ?? 0
-      this.hasProcessed = true
+      this.hasProcessed ||= isOwn
       if (this.task.fanOut.isPaused) return this.finishFanOut().then(() => true)
     } while (this.turn.step())
     return true
@@ -352,14 +357,15 @@ export class TaskLoop implements Disposable {
   }
 
   private async commit({ mayProcess = false } = {}): Promise<void> {
-    const { deps, task, inputs } = this
+    const { deps, task } = this
     await this.settle({ mayProcess })
     await this.failures.confirm()
     this.isSettling = false
     const { changes, times, adopting } = task.commit()
+    this.failures.flush()
     for (const { topic, marker } of task.takeMarkers()) this.markers.add(this.records, topic, marker)
-    const { offsets } = inputs
-    const position = JSON.stringify([offsets, adopting])
+    const offsets = deps.shared?.offsets.advance(this.inputs.offsets, this.progress) ?? this.inputs.offsets
+    const position = positionText(offsets, adopting)
     this.committedAt = this.deps.world.now()
     this.hasProcessed = false
     if (this.records.length === 0 && changes.length === 0 && position === this.committed) {
@@ -383,6 +389,8 @@ export class TaskLoop implements Disposable {
       changes: this.commitRecords.ofChanges(changes, this.wallClock),
       offsets: offsetsToCommit(deps.subTopology, progress, completeAt),
     })
+    deps.shared?.offsets.committed(progress)
+    this.progress = { ...this.progress, offsets }
     const byTopic = Object.fromEntries(offsets.map(({ topic, offset }) => [topic, offset]))
     const changelogs = this.commitRecords.changelogPositions(sent)
     await deps.state.write(changes, { offsets: byTopic, changelogs, completeAt })
@@ -393,7 +401,7 @@ export class TaskLoop implements Disposable {
     this.committedAt = this.deps.world.now()
     this.counts.commits++
     this.isWriting = false
-    this.purge(offsets)
+    this.purge.after(offsets)
     await deps.saveState()
   }
 
@@ -418,24 +426,6 @@ export class TaskLoop implements Disposable {
     await pending.settled()
   }
 
-  /**
-   * Deletes the records before the committed offsets from the task's repartition topics. These topics have unlimited
-   * retention, and no other consumer needs their records.
-   */
-  private purge(committed: readonly InputPosition[]): void {
-    if (this.deps.world.now() - this.purgedAt < PURGE_MS) return
-    this.purgedAt = this.deps.world.now()
-    const { client, subTopology, settings } = this.deps
-    const topics = new Set(subTopology.sources.flatMap(({ role, topic }) => (role === 'repartition' ? [topic] : [])))
-    const deletions = committed
-      .filter(({ topic }) => topics.has(topic))
-      .map(({ topic, partition, offset }) => ({ topic, partition, before: offset }))
-    if (deletions.length > 0)
-      client.admin
-        .deleteRecordsOf(deletions)
-        .catch((error: unknown) => settings.log.warn({ error }, 'cannot purge processed records'))
-  }
-
   private host(): TaskHost {
     const { state, global, subTopology } = this.deps
     const withHeaders = new Set(subTopology.stores.flatMap(({ name, keepsHeaders }) => (keepsHeaders ? name : [])))
@@ -451,6 +441,7 @@ export class TaskLoop implements Disposable {
       isTurnOver: () => !this.turn.step(),
       holdsTimers: () => this.isSettling || this.task.pending.isFull,
       warn: (message) => this.deps.settings.log.warn({ task: this.task.id }, message),
+      late: (error) => this.failures.keepLate(error),
       failed: (error) => {
         this.failures.handle(error)
         this.counts.failedRecords++
