@@ -83,7 +83,9 @@ it('a join of tables that has missed rows is refused, and is complete under a ne
 it('a lookup that may have missed rows is refused, and finds all under a new name', async () => {
   await using cluster = await startShop(3)
   await order(cluster, shop(RELEASE, 'lookup'))
-  expect(await shop(PRESENT, 'lookup').check(cluster.connection)).toMatchObject({ refusals: [{ step: 'named' }] })
+  expect(await shop(PRESENT, 'lookup').check(cluster.connection)).toMatchObject({
+    refusals: [{ step: 'named' }, { step: 'named-counts' }],
+  })
   await expect(run(cluster, shop(PRESENT, 'lookup'))).rejects.toThrow('named may miss rows')
   await order(cluster, shop(PRESENT, 'lookup', 'renamed'), 1, { dropState: ['named-counts'] })
 })
