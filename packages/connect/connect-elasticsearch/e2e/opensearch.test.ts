@@ -180,7 +180,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
 
   it('handles the records of a rejected request individually', async () => {
     await using sink = await run()
-    await sink.put([record('mixed', 'first', { n: 1 })])
+    await sink.put([record('mixed', 'first', { n: 1 }), record('mixed', 'e', { n: 1 })])
     await sink.put([
       record('mixed', 'a', { n: 2 }),
       record('mixed', 'a', { n: 'text' }),
@@ -195,12 +195,11 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
     ])
     expect(await documents('mixed')).toEqual({ first: { n: 1 }, a: { n: 2 }, b: { n: 3 }, f: { n: 6 } })
     expect(sink.rejected.map(({ record: { offset }, error }) => [offset, error.name])).toEqual([
-      [6, 'InvalidRecordError'],
       [7, 'InvalidRecordError'],
       [8, 'InvalidRecordError'],
       [9, 'InvalidRecordError'],
-      [5, 'Error'],
-      [2, 'Error'],
+      [6, 'Error'],
+      [3, 'Error'],
     ])
   })
 
@@ -315,5 +314,11 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
     const schema: Schema = { type: 'struct', fields: [{ name: 'price', schema: { type: 'float64' } }] }
     for (const price of [1, 2]) await sink.put([{ topic: 'aged', value: { schema, value: { price } } }])
     expect(await documents('aged-2')).toEqual({ 'aged+0+0': { price: 1 }, 'aged+0+1': { price: 2 } })
+    expect(await request('GET', '/aged-2/_mapping')).toMatchObject({
+      'aged-2': { mappings: { properties: { price: { type: 'double' } } } },
+    })
+    await using next = await run({ 'key.ignore': 'true' }, { topics: { aged: { id: 'recreated', partitions: 1 } } })
+    await next.put([{ topic: 'aged', value: { schema, value: { price: 3 } } }])
+    expect(await documents('aged-2')).toMatchObject({ 'aged+0+0': { price: 1 }, 'aged+0+0+recreated': { price: 3 } })
   })
 })

@@ -12,7 +12,11 @@ interface IndexState {
   properties: Properties
   /** The schemas whose fields are already in the index mapping. */
   readonly schemas: WeakSet<Schema>
+  /** The concrete indices, in the order of `notes`. */
+  readonly names: readonly string[]
   notes: IndexMeta
+  /** The indices that were read-only at the last update. They are tried again when `names` changes. */
+  readOnly: ReadonlySet<string>
 }
 
 interface IndexMapping {
@@ -59,7 +63,7 @@ export class Indices {
   }
 
   private async define(target: Target, known: IndexState, missing: Properties): Promise<void> {
-    const response = await this.putMapping(target, { properties: missing })
+    const response = await this.putMapping(target, () => ({ properties: missing }))
     if (response.status === 200) known.properties = mergeProperties(known.properties, missing)
     else
       this.context.log.warn(
@@ -82,12 +86,16 @@ export class Indices {
   async putMeta(target: Target, entries: (notes: IndexMeta) => object): Promise<boolean> {
     const { name } = target
     if (this.refused.has(name)) return false
+    if (this.onlyReadOnlyLack(target, entries)) return true
     const notes = await this.refresh(target)
-    const _meta = { ...notes[0], ...entries(notes) }
-    const response = await this.putMapping(target, { _meta })
+    const added = entries(notes)
+    const metaAt = (at: number): IndexMeta[number] => ({ ...notes[at], ...added })
+    const response = await this.putMapping(target, (at) => ({ _meta: metaAt(at) }))
     if (response.status === 404) throw new ClusterBusyError(`The index ${name} was deleted.`)
     const known = this.known.get(name) as IndexState
-    if (response.status === 200) known.notes = notes.map(() => _meta)
+    const { names, readOnly } = known
+    if (response.status === 200)
+      known.notes = notes.map((note, at) => (readOnly.has(names[at] ?? '') ? note : metaAt(readOnly.size > 0 ? at : 0)))
     else if (this.context.config['topic.id.check'])
       throw new Error(
         `Topic IDs cannot be stored in ${name}: ${failureReason(response)}. Allow the user to update the index mapping. To accept that records of a recreated topic can be lost, set topic.id.check=false.`,
@@ -98,6 +106,15 @@ export class Indices {
       this.context.log.warn(fields, 'cannot store topic IDs in the index: records of a recreated topic can be lost')
     }
     return response.status === 200
+  }
+
+  /** Whether the target has read-only indices, and all its other indices already have the entries. */
+  private onlyReadOnlyLack({ name }: Target, entries: (notes: IndexMeta) => object): boolean {
+    const known = this.known.get(name)
+    if (known === undefined || known.readOnly.size === 0) return false
+    const { names, notes, readOnly } = known
+    const added = entries(notes)
+    return notes.every((note, at) => readOnly.has(names[at] ?? '') || isDeepStrictEqual(note, { ...note, ...added }))
   }
 
   /** Reads the index, and creates it if it is missing. */
@@ -114,24 +131,37 @@ export class Indices {
     const notes = mappings.map(({ _meta = {} }) => _meta)
     const before = this.known.get(name)
     const isSame = before !== undefined && isDeepStrictEqual(before.properties, properties)
-    this.known.set(name, { properties, notes, schemas: isSame ? before.schemas : new WeakSet() })
+    const names = Object.keys(response.body as object)
+    const hasSameIndices = before !== undefined && isDeepStrictEqual(new Set(before.names), new Set(names))
+    const readOnly = hasSameIndices ? before.readOnly : new Set<string>()
+    this.known.set(name, { properties, names, notes, readOnly, schemas: isSame ? before.schemas : new WeakSet() })
     this.current.add(name)
     return notes
   }
 
   /**
-   * Updates the target's mapping. A read-only index normally causes a retriable error, so the sink waits until the
-   * index is writable. But an alias or data stream can have old indices that receive no documents and stay read-only
-   * forever. So if the target has several indices, this returns the 403 response instead of throwing.
+   * Updates the target's mapping. An alias or data stream can have old indices that receive no documents and stay
+   * read-only forever. They block an update of the whole target, even with `write_index_only`, so the other indices are
+   * then updated one by one. If all are read-only, the error is retriable, and the sink waits.
    */
-  private async putMapping(target: Target, mapping: IndexMapping): Promise<SearchResponse> {
-    try {
-      return await this.server.request('PUT', `/${target.name}/_mapping`, JSON.stringify(mapping))
-    } catch (error) {
-      const { message } = error as Error
-      if (this.metaOf(target).length <= 1 || !message.includes('status 403, cluster_block_exception')) throw error
-      return { status: 403, body: message }
+  private async putMapping({ name }: Target, mappingAt: (at: number) => IndexMapping): Promise<SearchResponse> {
+    const known = this.known.get(name) as IndexState
+    const put = (index: string, at: number): Promise<SearchResponse | ClusterBusyError> =>
+      this.server.request('PUT', `/${index}/_mapping`, JSON.stringify(mappingAt(at))).catch(blockError)
+    known.readOnly = new Set()
+    let result = await put(name, 0)
+    if (!(result instanceof Error)) return result
+    if (known.names.length === 1) throw result
+    const readOnly = new Set<string>()
+    for (const [at, index] of known.names.entries()) {
+      const own = await put(index, at)
+      if (own instanceof Error) readOnly.add(index)
+      else if (own.status === 200) result = own
+      else return own
     }
+    if (result instanceof Error) throw result
+    known.readOnly = readOnly
+    return result
   }
 
   private mapping({ name }: Target): Promise<SearchResponse> {
@@ -151,6 +181,12 @@ export class Indices {
     if (response.status !== 200 && !/already.exists/.test(failureReason(response)))
       throw new Error(`The ${isStream ? 'data stream' : 'index'} ${name} cannot be created: ${failureReason(response)}`)
   }
+}
+
+/** Returns the error if it is that of a read-only index, and throws any other. */
+function blockError(error: unknown): ClusterBusyError {
+  if (error instanceof ClusterBusyError && error.message.includes('status 403, cluster_block_exception')) return error
+  throw error
 }
 
 function parseMappings({ body }: SearchResponse): readonly IndexMapping[] {
