@@ -7,8 +7,8 @@ import { downgradeProgress, inLog, inserts, proofSql } from '../test/suites/proo
 /** Tests which errors of a server let the sink skip a record. */
 export function describeFaults(database: TestDatabase, name: 'postgres' | 'mysql' | 'mariadb'): void {
   const isPostgres = name === 'postgres'
-  const start = (url = database.url) =>
-    runSink(jdbcSink, { 'connection.url': url, 'pk.mode': 'record_key', 'max.retries': '0' })
+  const start = (url = database.url, settings = {}) =>
+    runSink(jdbcSink, { 'connection.url': url, 'pk.mode': 'record_key', 'max.retries': '0', ...settings })
   const outcome = async (table: string): Promise<object> => {
     await using run = await start()
     const error = await run.put(inserts(table, 2)).catch(String)
@@ -184,7 +184,9 @@ export function describeFaults(database: TestDatabase, name: 'postgres' | 'mysql
     await database.query(`CREATE USER modest ${isPostgres ? 'PASSWORD' : 'IDENTIFIED BY'} 'modest'`)
     for (const table of ['granted', 'millrace_sink_progress'])
       await database.query(`GRANT SELECT, INSERT, UPDATE ON ${table} TO modest`)
-    await using run = await start(database.url.replace(/user=.*/, 'user=modest&password=modest'))
+    // An upsert would apply the newest change of each replay again, instead of counting it.
+    const url = database.url.replace(/user=.*/, 'user=modest&password=modest')
+    await using run = await start(url, { 'insert.mode': 'insert' })
     for (const first of [400, 1_200]) await run.put(inLog(records, first))
     expect([run.rejected, run.reports.gauges.get('duplicate_records')]).toEqual([[], 1_200])
   })

@@ -188,6 +188,7 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
       'topic.prefix': '',
       mode: 'bulk',
       'table.whitelist': 'public.lists',
+      'inexact.columns': 'lists.grid',
     })
     const [record] = await source.take(1)
     expect(record?.value.value).toEqual({

@@ -50,7 +50,7 @@ export function describeRandomCounters(database: TestDatabase, isPostgres: boole
     expect({ hasFailed, skipped }, `a counter of type ${type} in ${owner}`).toEqual({ hasFailed: true, skipped: [] })
   })
 
-  it.each(batchSeeds(3))('polls the rows of all sessions, or warns that it may not (seed %i)', async (seed) => {
+  it.each(batchSeeds(3))('polls the rows of all sessions, or fails if it could miss some (seed %i)', async (seed) => {
     const [draw, table] = [drawOf(seed), `numbered_${seed}`]
     const cache = isPostgres && seed % 3 > 0 ? draw(2, 20) : 1
     const counter = isPostgres ? `GENERATED ALWAYS AS IDENTITY (CACHE ${cache})` : 'AUTO_INCREMENT'
@@ -65,12 +65,16 @@ export function describeRandomCounters(database: TestDatabase, isPostgres: boole
     const sessions = [0, 1].map(() => new Session(parseAddress(validConfig(jdbcSource.config, settings))))
     for (const session of sessions) onTestFinished(() => session.close())
     const writers = await Promise.all(sessions.map((session) => session.open()))
-    await using run = await runSource(jdbcSource, settings)
-    const isWarned = (): boolean => run.reports.statuses[0]?.includes('warning') === true
-    for (let n = 0; n < 10 && !isWarned(); n++) {
-      await writers[draw(0, 1)]?.execute(`INSERT INTO ${table} (n) VALUES (${n})`)
-      expect(await run.take(1)).toMatchObject([{ value: { value: { n } } }])
+    const pollAll = async (): Promise<void> => {
+      const run = await runSource(jdbcSource, settings)
+      onTestFinished(() => run.stop().catch(() => undefined))
+      for (let n = 0; n < 10; n++) {
+        await writers[draw(0, 1)]?.execute(`INSERT INTO ${table} (n) VALUES (${n})`)
+        expect(await run.take(1)).toMatchObject([{ value: { value: { n } } }])
+      }
+      expect(run.reports.statuses.join()).not.toContain('warning')
+      await run.stop()
     }
-    expect(isWarned()).toBe(cache > 1)
+    await (cache > 1 ? expect(pollAll()).rejects.toThrow('Alter it to CACHE 1') : pollAll())
   })
 }
