@@ -170,8 +170,11 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
     await database.query(`CREATE USER writer IDENTIFIED BY 'writer'`)
     await database.query('GRANT SELECT, INSERT ON facade TO writer')
     const url = `${database.url.replace(/[?].*/, '')}?user=writer&password=writer`
-    await using run = await runSink(jdbcSink, { 'connection.url': url })
-    await run.put([{ topic: 'facade', value: { schema: struct({ name: TEXT }), value: { name: 'a' } } }])
+    const records = [{ topic: 'facade', value: { schema: struct({ name: TEXT }), value: { name: 'a' } } }]
+    await using refused = await runSink(jdbcSink, { 'connection.url': url })
+    await expect(refused.put(records)).rejects.toThrow('The progress table millrace_sink_progress cannot be used')
+    await using run = await runSink(jdbcSink, { 'connection.url': url, 'progress.table': '' })
+    await run.put(records)
     expect(await database.query('SELECT name FROM behind')).toEqual([{ name: 'a' }])
   })
 

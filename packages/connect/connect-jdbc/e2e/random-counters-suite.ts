@@ -75,6 +75,7 @@ export function describeRandomCounters(database: TestDatabase, isPostgres: boole
       expect(run.reports.statuses.join()).not.toContain('warning')
       await run.stop()
     }
-    await (cache > 1 ? expect(pollAll()).rejects.toThrow('Alter it to CACHE 1') : pollAll())
+    const outcome = await pollAll().then(() => 'polled all rows', String)
+    expect(outcome).toContain(cache > 1 ? 'Alter it to CACHE 1' : 'polled all rows')
   })
 }
