@@ -71,6 +71,8 @@ export class Inputs {
   private readonly passed = new Map<Input, EndCheck>()
   /** For each input, a time before which all records that were written to its partition have been read. */
   private readonly readAsOf = new Map<Input, number>()
+  /** For each input, an end offset that it has not reached yet, and when that offset became known. */
+  private readonly backlogs = new Map<Input, Pick<EndCheck, 'end' | 'at'>>()
   private isFetchingEnds = false
   private wake: (() => void) | null = null
   private isWoken = false
@@ -215,7 +217,7 @@ export class Inputs {
    */
   private mergedHeads(): ConsumedRecord[] {
     const heads: ConsumedRecord[] = []
-    let arrivedAt = -Infinity
+    let writtenBy = -Infinity
     const now = this.world.wallMs()
     for (const { inputs } of this.topics) {
       let [first, earliest]: [Input | undefined, number] = [undefined, Infinity]
@@ -226,12 +228,22 @@ export class Inputs {
       }
       if (first === undefined) continue
       heads.push(first.head as ConsumedRecord)
-      arrivedAt = Math.max(arrivedAt, first.arrivedAt)
+      writtenBy = Math.max(writtenBy, this.writtenBy(first))
     }
-    if (heads.length === 0 || this.all.every((input) => input.head !== undefined || this.hasRead(input, arrivedAt)))
+    if (heads.length === 0 || this.all.every((input) => input.head !== undefined || this.hasRead(input, writtenBy)))
       return heads
     if (!this.isFetchingEnds) void this.fetchEndOffsets(this.all)
     return []
+  }
+
+  /**
+   * Returns the earliest time at which the next record of an input is known to have existed. A backlog thus waits once
+   * for the other partitions, and not once for each of its batches.
+   */
+  private writtenBy(input: Input): number {
+    const backlog = this.backlogs.get(input)
+    const isCovered = backlog !== undefined && (input.head as ConsumedRecord).offset < backlog.end
+    return isCovered ? Math.min(backlog.at, input.arrivedAt) : input.arrivedAt
   }
 
   /** Whether an input has been read as far as its partition reached at a time. */
@@ -273,6 +285,8 @@ export class Inputs {
 
   private noteEnd(input: Input, check: EndCheck): void {
     const awaited = this.awaited.get(input)
+    if ((input.head ?? input).offset >= (this.backlogs.get(input)?.end ?? 0))
+      this.backlogs.set(input, { end: check.end, at: this.world.now() })
     if (input.offset >= check.end) return void this.awaited.delete(input)
     if (awaited !== undefined && input.offset < awaited.end) return
     if (awaited !== undefined) this.passed.set(input, awaited)

@@ -1,10 +1,12 @@
 import type { Client } from '@millrace/client'
 import { expect, it, vi } from 'vitest'
 import type { Feed } from '../../../src/run/input/input.ts'
+import { Inputs } from '../../../src/run/input/inputs.ts'
 import { SharedReaders } from '../../../src/run/input/shared-readers.ts'
 import { PROCESS } from '../../../src/run/process-world.ts'
 import { isForeign } from '../../../src/task/merged-watermark.ts'
 import { Random } from '../../model/random.ts'
+import { LOG } from '../application.ts'
 import { startCluster } from '../workers.ts'
 
 const TASKS = [0, 1, 2]
@@ -59,4 +61,22 @@ it('reads a partition once for the tasks that keep pace', async () => {
   }
   expect(opened).toHaveBeenCalledTimes(1)
   for (const { feed } of tasks) feed.close()
+})
+
+it('waits only a few times for an idle partition while it reads a backlog of small batches', async () => {
+  await using cluster = await startCluster({ topics: { events: { partitions: 2 } } })
+  const { client } = cluster
+  for (let batch = 0; batch < 100; batch++) await cluster.send('events', [{ value: '', partition: 0 }])
+  using checks = vi.spyOn(client.admin, 'partitionOffsets')
+  const readers = new SharedReaders({ world: PROCESS, client, tasksOf: async (_, records) => records.map(() => 0) })
+  const deps = { world: PROCESS, client, settings: { clock: null, log: LOG }, watch: { outage: { isRecent: false } } }
+  const merged = { task: { offsets: [0, 0], rewinds: [0, 0] }, starts: [], shown: new Map() }
+  const position = { topic: 'events', partition: 0, offset: 0, merged }
+  const inputs = new Inputs({ ...deps, idleMs: 60_000, shared: { readers } }, [position], 60_000)
+  while (inputs.offsets[0]?.offset !== 100) {
+    await inputs.wait(20)
+    for (const head of inputs.heads()) inputs.consume(head)
+  }
+  inputs.close()
+  expect(checks.mock.calls.length).toBeLessThan(20)
 })
