@@ -66,13 +66,19 @@ it('reads a partition once for the tasks that keep pace', async () => {
 it('waits only a few times for an idle partition while it reads a backlog of small batches', async () => {
   await using cluster = await startCluster({ topics: { events: { partitions: 2 } } })
   const { client } = cluster
-  for (let batch = 0; batch < 100; batch++) await cluster.send('events', [{ value: '', partition: 0 }])
   using checks = vi.spyOn(client.admin, 'partitionOffsets')
   const readers = new SharedReaders({ world: PROCESS, client, tasksOf: async (_, records) => records.map(() => 0) })
   const deps = { world: PROCESS, client, settings: { clock: null, log: LOG }, watch: { outage: { isRecent: false } } }
   const merged = { task: { offsets: [0, 0], rewinds: [0, 0] }, starts: [], shown: new Map() }
   const position = { topic: 'events', partition: 0, offset: 0, merged }
   const inputs = new Inputs({ ...deps, idleMs: 60_000, shared: { readers } }, [position], 60_000)
+  // A task that keeps pace makes the reader take each record as a batch of its own.
+  const faster = readers.feed(position, { task: 1, topicId: 'events', size: 2 })
+  for (let batch = 0; batch < 100; batch++) {
+    await cluster.send('events', [{ value: '', partition: 0 }])
+    await faster.next()
+  }
+  faster.close()
   while (inputs.offsets[0]?.offset !== 100) {
     await inputs.wait(20)
     for (const head of inputs.heads()) inputs.consume(head)
