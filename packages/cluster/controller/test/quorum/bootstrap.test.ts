@@ -58,7 +58,7 @@ describe('a cluster that has grown', () => {
     await group.commit('before', [group.member(1), group.member(2)])
     expect(await group.add(2)).toBe('done')
     const { machine, quorum } = group.member(1)
-    machine.call(() => quorum.transferLeadership((id) => id === 2))
+    machine.call(() => quorum.transferLeadership?.((id) => id === 2))
     await group.until(() => group.leader?.id === 2, 'the new leader')
     await group.commit('after')
     expect(group.member(3).applied).toEqual(['before', 'after'])
