@@ -116,8 +116,9 @@ export class Repairs {
       offsets = this.requests.report(this.progress)
     }
     this.steps ??= this.repairNext()
-    const { value = 0, done } = await this.steps.next()
-    if (done === true) this.steps = null
+    const next = await this.steps.next()
+    if (next.done === true) this.steps = null
+    const value = next.done === true ? 0 : next.value
     this.dueMs = typeof value === 'number' ? performance.now() + value : 0
     if (typeof value !== 'number') return { ...value, offsets }
     return offsets.length > 0 || states.version !== version ? { offsets } : null
@@ -139,7 +140,10 @@ export class Repairs {
       return requests.has(name) || (untilMs <= startMs && settledId !== states.markId(name))
     }
     const table = states.repairable.find(isDue)
-    if (table === undefined) return yield IDLE_MS
+    if (table === undefined) {
+      yield IDLE_MS
+      return
+    }
     const [markId, ended] = [states.markId(table), requests.begin(table)]
     let pause: Omit<Pause, 'untilMs'> = { backoffMs: IDLE_MS }
     try {
@@ -223,7 +227,10 @@ export class Repairs {
     const hasFormerKeys = job.reasons.includes('rekeyed') && counts.surplus > 0
     const count = counts.changed + counts.missing
     // Reading in key order is faster, and mostly puts parent rows before their children.
-    if (withMissing && (hasFormerKeys || (count > MANY_ROWS && 2 * count > rows))) return yield* this.reread(job)
+    if (withMissing && (hasFormerKeys || (count > MANY_ROWS && 2 * count > rows))) {
+      yield* this.reread(job)
+      return
+    }
     let done = 0
     for await (const locators of comparison.locators({ withMissing })) {
       this.progress = `reading differing rows of ${job.table} (${done} of ${count})`
@@ -253,7 +260,10 @@ export class Repairs {
     for (let request = snapshot.request; request !== null; request = snapshot.request) {
       if (keys === undefined) this.progress = `reading ${table} again (${count} rows)`
       const chunk = yield* whenUnlocked(() => source.readChunk({ ...request, ...options }))
-      if (chunk === null) return snapshot.skip()
+      if (chunk === null) {
+        snapshot.skip()
+        return
+      }
       snapshot.openWindow(chunk)
       const isPassed = await source.markLog()
       while (!isPassed()) yield WAIT_MS

@@ -73,7 +73,10 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
 
   const words = (records: readonly SourceRecord[]): string =>
     records
-      .map((record) => `${valueOf(record)?.op}${((record.key?.value as Fields) ?? changeOf(record)[1])?.['id'] ?? ''}`)
+      .map((record) => {
+        const id = ((record.key?.value as Fields) ?? changeOf(record)[1])?.['id'] as number | undefined
+        return `${valueOf(record)?.op}${id ?? ''}`
+      })
       .join(' ')
 
   const onlyMariaDb: readonly (readonly [string, readonly string[], string])[] = [

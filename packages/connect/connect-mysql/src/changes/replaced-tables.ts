@@ -147,7 +147,10 @@ export class ReplacedTables {
     // Mark the table only now, because a truncate event clears its marks.
     if (isUnreadable) states.mark(path.join('.'), 'missed', UNREADABLE)
     if (!withRows && !(isCovered && snapshotFilter(context.config, events)(change))) return
-    if (!isBlocking && view.tables[0]?.shape.key.length !== 0) return this.markUnread(path)
+    if (!isBlocking && view.tables[0]?.shape.key.length !== 0) {
+      this.markUnread(path)
+      return
+    }
     states.beginRead(path.join('.'))
     for await (const rows of tableRows(view.database, path, this.deps)) {
       const source = cause.source(path, 'incremental')

@@ -57,7 +57,7 @@ async function replicaProblem(database: Database): Promise<string | null> {
 export async function checkLostTransactions(database: Database, { gtids, gtid }: BinlogPosition): Promise<void> {
   if (database.isMariaDb || gtids === null) return
   // The server sends its own transactions before it lists them as executed, and checks those itself.
-  const { lost } = await database.one<{ lost: string }>(
+  const { lost } = await database.one<{ lost: string | Buffer }>(
     `SELECT GTID_SUBTRACT(GTID_SUBTRACT(?, @@GLOBAL.gtid_executed), CONCAT(@@server_uuid, ':1-9223372036854775806')) AS lost`,
     [gtid === null ? gtids : `${gtids},${gtid}`],
   )
