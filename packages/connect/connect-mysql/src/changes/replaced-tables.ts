@@ -128,7 +128,8 @@ export class ReplacedTables {
     const isBlocking = isKeyless || this.deps.isMissedBySnapshot(path, cause.coordinates)
     if (!isBlocking && change.shape !== null) {
       if (truncates) yield this.truncation(path, change.shape, cause)
-      return this.markUnread(path)
+      this.markUnread(path)
+      return
     }
     await setStatus(`reading ${path.join('.')}, because a statement replaced its rows`)
     // Lock the table only if it has no key. Reading such a table without duplicates requires the exact binlog position
