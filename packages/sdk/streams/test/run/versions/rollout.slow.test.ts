@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Client, json } from '@millrace/client'
+import { type Client, json, partitionOfKey } from '@millrace/client'
 import { type App, count, type Duration, type Stream, streams, type Worker } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
@@ -83,12 +83,13 @@ it('a new version that adds a topic as its first input produces no duplicates', 
   await using old = await startWorker(cluster, version(false, 1_000), { stateDir: await stateFolder() })
   await expect.poll(() => old.tasks.map(({ state }) => state)).toEqual(['running'])
   const partition = Number(old.tasks[0]?.id.at(-1))
+  const key = ['a', 'b', 'c', 'd', 'e'].find((name) => partitionOfKey(Buffer.from(name), 2) === partition) as string
   await using producer = cluster.client.producer()
-  await producer.send({ topic: 'orders', partition, key: 'k', value: '"order"' })
+  await producer.send({ topic: 'orders', partition, key, value: '"order"' })
   await called.promise
   await leader.close()
   await answered.promise
-  await producer.send({ topic: 'orders', partition, key: 'k', value: '"last"' })
+  await producer.send({ topic: 'orders', partition, key, value: '"last"' })
   const checked = async (): Promise<unknown[]> => (await cluster.records('checked')).map((record) => record.value)
   await expect.poll(checked).toContain('"last"')
   expect(await checked()).toEqual(['"order"', '"last"'])
