@@ -3,8 +3,9 @@ import { type App, type Stream, streams, testDriver } from '@millrace/streams'
 import { expect, it } from 'vitest'
 
 type Orders = Stream<string | null, { total: number }>
+type Results = { to(topic: string): unknown; toTable(name: string): unknown }
 
-const STEPS: Readonly<Record<string, (orders: Orders, app: App) => Stream<string | null, unknown>>> = {
+const STEPS: Readonly<Record<string, (orders: Orders, app: App) => Results>> = {
   nothing: (orders) => orders,
   map: (orders) => orders.map(({ total }) => total),
   filter: (orders) => orders.filter(({ total }) => total > 0),
@@ -39,7 +40,7 @@ it.each(Object.entries(STEPS))('a tombstone passes %s, is written, and deletes i
 })
 
 it('a tombstone ends at keyBy, which needs a value', async () => {
-  const driver = await run((orders) => orders.keyBy(({ total }) => `${total}`) as never)
+  const driver = await run((orders) => orders.keyBy(({ total }) => `${total}`))
   expect(driver.topic('out').read()).toHaveLength(1)
   expect(driver.counters('keyBy 1')).toEqual({ withoutValue: 1 })
 })
