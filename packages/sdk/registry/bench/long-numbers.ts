@@ -9,12 +9,12 @@ const object = (properties: object): object => ({ type: 'object', properties })
 const list = (items: object): object => ({ type: 'array', items })
 const [integer, number, string] = [{ type: 'integer' }, { type: 'number' }, { type: 'string' }]
 const lines = list(object({ sku: string, n: { ...integer, minimum: 0 } }))
-const fields = { id: integer, at: integer, customer: string, price: number, lines }
+const fields = { id: integer, at: integer, customer: string, price: number, lines, tax: { multipleOf: 0.01 } }
 const RECORD = object({ ...fields, ids: list(integer), users: list(object({ id: integer, name: string })) })
 const schema: Schema = { type: 'JSON', references: [], text: JSON.stringify(RECORD) }
 
 const order = (id: bigint, at: bigint, price: number): string =>
-  `{"id":${id},"at":${at},"customer":"Ada Lovelace","price":${price},"lines":[{"sku":"tea-1","n":2},{"sku":"cup-7","n":1},{"sku":"pot-3","n":4}]}`
+  `{"id":${id},"at":${at},"customer":"Ada Lovelace","price":${price},"tax":0.25,"lines":[{"sku":"tea-1","n":2},{"sku":"cup-7","n":1},{"sku":"pot-3","n":4}]}`
 const twenty = (first: bigint, item: (id: bigint) => string): string =>
   Array.from({ length: 20 }, (_, at) => item(first + BigInt(at))).join()
 const ID = 2n ** 60n

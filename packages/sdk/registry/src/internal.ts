@@ -2,6 +2,7 @@
 export { nestingDepth } from '@millrace/schema-model'
 export { avroTypes } from './avro-types.ts'
 export { PayloadError } from './errors.ts'
+export { jsonOfRecord } from './json-schema/language.ts'
 export { parseWithNonFinite } from './json-schema/non-finite.ts'
 export { ProtobufCompiler } from './protobuf-compiler.ts'
 export { indexesOf, indexesOfRecord, messageAt, messageFinder, parseFile as parseProtobuf } from './protobuf-files.ts'

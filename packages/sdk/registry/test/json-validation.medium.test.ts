@@ -2,7 +2,7 @@ import { createRequire } from 'node:module'
 import * as fc from 'fast-check'
 import { expect, inject, test } from 'vitest'
 import { loadInspector } from '../src/internal.ts'
-import { loadJsonSchema } from '../src/json-schema/language.ts'
+import { loadJsonSchema, withPrefix } from '../src/json-schema/language.ts'
 import { loadValues } from '../src/json-text/json-text.ts'
 import type { Schema } from '../src/schemas.ts'
 
@@ -245,4 +245,37 @@ test('numeric keywords agree with integer arithmetic, where doubles would round'
 test("no check has loaded a module, which a broker's interruption would leave half loaded", () => {
   expect(modulesAtStart).not.toEqual([])
   expect(loadedModules()).toEqual(modulesAtStart)
+})
+
+test('a broker and a consumer judge long integers by all their digits, also beside short ones', async () => {
+  const LONG = 2n ** 60n
+  const rules = [
+    ['{"items":{"multipleOf":3}}', (items: bigint[]) => items.every((item) => item % 3n === 0n)],
+    ['{"uniqueItems":true}', (items: bigint[]) => new Set(items).size === items.length],
+    [`{"contains":{"enum":[1,${LONG + 1n}]}}`, (items: bigint[]) => items.includes(1n) || items.includes(LONG + 1n)],
+  ] as const
+  const cases = rules.flatMap(([rule, holds]) =>
+    [true, false].map((wanted) => {
+      const schema = schemaOf(`{"properties":{"items":${wanted ? rule : `{"not":${rule}}`}}}`)
+      return { checks: [inspector.decoder(schema), language.decoder(schema, schema)], holds, wanted }
+    }),
+  )
+  const integer = fc.tuple(fc.constantFrom(0n, LONG), fc.bigInt(0n, 4n)).map(([base, rest]) => base + rest)
+  await fc.assert(
+    fc.property(integer, fc.array(integer, { maxLength: 3 }), (id, items) => {
+      const record = withPrefix(`{"id":${id},"items":[${items.join()}]}`, 1)
+      for (const { checks, holds, wanted } of cases)
+        for (const check of checks)
+          if (holds(items) === wanted) check(record)
+          else expect(() => check(record)).toThrow('does not match')
+    }),
+    { seed: Number(process.env['MILLRACE_SEED'] ?? 1), numRuns: 100 * inject('depth') },
+  )
+})
+
+test('a consumer refuses JSON that is not UTF-8, as a broker does', () => {
+  const schema = schemaOf({})
+  const latin1 = Buffer.concat([withPrefix('', 1), Buffer.from('"é"', 'latin1')])
+  for (const decode of [inspector.decoder(schema), language.decoder(schema, null), language.decoder(schema, schema)])
+    expect(() => decode(latin1)).toThrow('not valid UTF-8')
 })

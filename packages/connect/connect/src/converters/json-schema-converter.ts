@@ -1,4 +1,11 @@
-import { framed, parseWithNonFinite, PREFIX_BYTES, type SchemaKey, writePrefix } from '@millrace/registry/internal'
+import {
+  framed,
+  jsonOfRecord,
+  parseWithNonFinite,
+  PREFIX_BYTES,
+  type SchemaKey,
+  writePrefix,
+} from '@millrace/registry/internal'
 import { isDeepStrictEqual } from 'node:util'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { type Data, isNull, NOTHING } from '../record.ts'
@@ -69,7 +76,7 @@ export class JsonSchemaConverter implements Converter {
     const { key: id, bytes: buffer } = framed(bytes, { part: this.ids.part, headers })
     const reader = this.readers.get(id) ?? (await this.reader(id))
     this.readers.set(id, reader)
-    const json = parseWithNonFinite(buffer.toString('utf8', PREFIX_BYTES), parseExactly)
+    const json = parseWithNonFinite(jsonOfRecord(buffer), parseExactly)
     return { schema: reader.schema, value: reader.read(json) }
   }
 

@@ -20,35 +20,40 @@ const LIMITS = new Map<string, readonly [sign: string, breaks: (order: number) =
   ['exclusiveMaximum', ['<', (order) => order >= 0]],
 ])
 
-/** The library's own check takes quadratic time for items with very large or very small numbers. */
-const UNIQUE_ITEMS: Rule = {
-  keyword: 'uniqueItems',
-  message: 'must NOT have duplicate items',
-  test: (value) => !Array.isArray(value) || new Set(value.map(sortedJson)).size === value.length,
-}
+const NO_NUMBERS: ReadonlySet<number> = new Set()
 
 function isReserved(double: number): boolean {
   return double !== 0 && !(Math.abs(double) > 1e-150 && Math.abs(double) < 1e150)
 }
 
 class StandIns {
-  readonly numbers = new Map<number, ExactNumber>()
+  readonly #earlier: StandIns | undefined
+  readonly #numbers = new Map<number, ExactNumber>()
   readonly #byValue = new Map<string, number>()
+  #count: number
 
-  /** Starts with the stand-ins that `earlier` has given out. */
+  /** Continues with the stand-ins that `earlier` has given out. */
   constructor(earlier?: StandIns) {
-    for (const number of earlier?.numbers.values() ?? []) this.of(number)
+    this.#earlier = earlier
+    this.#count = earlier === undefined ? 0 : earlier.#count
   }
 
   of(number: ExactNumber): number {
     const [double, decimal] = [Number(number), Decimal.of(number)]
     if (!isReserved(double) && decimal?.compare(double) === 0) return double
     const { sign = Math.sign(double) || 1, digits = `${double}`, point = 0 } = decimal ? normalize(decimal) : {}
-    return getOrInsert(this.#byValue, `${sign} ${digits} ${point}`, () => {
-      const standIn = sign * (this.numbers.size + 1) * (point >= digits.length ? 1e200 : 1e-200)
-      this.numbers.set(standIn, number)
+    const value = `${sign} ${digits} ${point}`
+    const known = this.#earlier && this.#earlier.#byValue.get(value)
+    if (known !== undefined) return known
+    return getOrInsert(this.#byValue, value, () => {
+      const standIn = sign * ++this.#count * (point >= digits.length ? 1e200 : 1e-200)
+      this.#numbers.set(standIn, number)
       return standIn
     })
+  }
+
+  numberOf(standIn: number): ExactNumber {
+    return this.#numbers.get(standIn) ?? this.#earlier!.numberOf(standIn)
   }
 }
 
@@ -60,21 +65,27 @@ export class ExactNumbers {
   #usesAllDigits = false
   readonly #ofSchema = new StandIns()
   #ofRecord = this.#ofSchema
+  /** The doubles of the current record that may lack digits, and whether a rule would have needed those. */
+  #rounded = NO_NUMBERS
+  #isUndecided = false
 
-  /** Whether the verdict on a text can depend on digits that its doubles lack. */
-  concerns(json: string): boolean {
+  /**
+   * Returns the result of `validate` for the doubles of a text, or null if it can depend on digits that they lack.
+   * `rounded` has the doubles of the long numbers that were taken out of the text.
+   */
+  withDoubles<T>(json: string, rounded: number[], validate: () => T): T | null {
     LONG_NUMBER.lastIndex = 0
     for (let match = LONG_NUMBER.exec(json); match !== null; match = LONG_NUMBER.exec(json)) {
       const source = match[1] as string
       const double = Number(source)
-      if (this.needsDigits(double) || (Number.isInteger(double) && /[.eE]/.test(source))) return true
+      if (Number.isInteger(double) && /[.eE]/.test(source)) return null
+      rounded.push(double)
     }
-    return false
-  }
-
-  /** Whether a verdict can differ between the numbers that are rounded to this double. */
-  needsDigits(double: number): boolean {
-    return this.#usesAllDigits || this.#constants.has(double) || isReserved(double)
+    for (const double of rounded) if (this.#constants.has(double) || isReserved(double)) return null
+    this.#rounded = this.#usesAllDigits && rounded.length > 0 ? new Set(rounded) : NO_NUMBERS
+    this.#isUndecided = false
+    const result = validate()
+    return this.#isUndecided ? null : result
   }
 
   /** Parses a text with stand-ins, which the rules know until `validate` returns. */
@@ -100,7 +111,7 @@ export class ExactNumbers {
     const number = Decimal.of(subschema[keyword])
     const isUnique = keyword === 'uniqueItems' && subschema[keyword] === true
     this.#usesAllDigits ||= isUnique || keyword === 'multipleOf'
-    if (isUnique) return UNIQUE_ITEMS
+    if (isUnique) return this.#uniqueRule()
     if (number === null) return null
     if (keyword === 'multipleOf') return this.#stepRule(number)
     // In draft 4, a boolean makes the limit beside it exclusive.
@@ -115,6 +126,17 @@ export class ExactNumbers {
     return this.#numberRule(keyword, `must be ${sign} ${number.text}`, (exact) => !breaks(order(exact)))
   }
 
+  /** The library's own check takes quadratic time for items with very large or very small numbers. */
+  #uniqueRule(): Rule {
+    const test = (value: unknown): boolean => {
+      if (!Array.isArray(value) || new Set(value.map(sortedJson)).size === value.length) return true
+      // Rounding can make different items equal, but not the reverse.
+      this.#isUndecided ||= this.#rounded.size > 0
+      return false
+    }
+    return { keyword: 'uniqueItems', message: 'must NOT have duplicate items', test }
+  }
+
   /**
    * Floating-point division does not accept 19.99 as a multiple of 0.01. What it does accept, such as
    * 0.35000000000000003, stays valid, because other producers write that.
@@ -122,13 +144,14 @@ export class ExactNumbers {
   #stepRule(step: Decimal): Rule {
     return this.#numberRule('multipleOf', `must be multiple of ${step.text}`, (exact) => {
       const double = Number(exact)
+      this.#isUndecided ||= this.#rounded.has(double)
       if (Math.abs(double) <= Number.MAX_SAFE_INTEGER && Number.isInteger(double / step.toNumber())) return true
       return Decimal.of(exact)?.isMultipleOf(step) === true
     })
   }
 
   #numberRule(keyword: string, message: string, holds: (exact: ExactNumber) => boolean): Rule {
-    const exactOf = (value: number): ExactNumber => (isReserved(value) ? this.#ofRecord.numbers.get(value)! : value)
+    const exactOf = (value: number): ExactNumber => (isReserved(value) ? this.#ofRecord.numberOf(value) : value)
     return { keyword, message, test: (value) => typeof value !== 'number' || holds(exactOf(value)) }
   }
 }

@@ -105,13 +105,19 @@ export function withPrefix(json: string, id: number): Buffer {
 
 /** Returns the JSON after the prefix. Throws if it is not UTF-8. */
 export function jsonOfRecord(bytes: Buffer): string {
-  if (isUtf8(bytes.subarray(PREFIX_BYTES))) return bytes.toString('utf8', PREFIX_BYTES)
-  throw new SchemaError('the JSON is not valid UTF-8', 'Check the producer of this record.')
+  checkUtf8(bytes)
+  return bytes.toString('utf8', PREFIX_BYTES)
+}
+
+function checkUtf8(bytes: Buffer): void {
+  if (!isUtf8(bytes.subarray(PREFIX_BYTES)))
+    throw new SchemaError('the JSON is not valid UTF-8', 'Check the producer of this record.')
 }
 
 function decoder<T>(validator: JsonValidator | null): Decoder<T> {
   const check = validator && checkOf(validator, invalidRecord)
   return (bytes) => {
+    checkUtf8(bytes)
     const long = LongIntegerJson.of(bytes, PREFIX_BYTES)
     const root = long && (validator === null ? long.parse(asBigint) : validator.parseValid(long))
     if (root !== null) return root[0] as T

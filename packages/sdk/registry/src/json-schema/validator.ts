@@ -72,8 +72,8 @@ export class JsonValidator {
 
   /** Returns the rules that a text breaks. `value` is the result of `JSON.parse`, or undefined if that has failed. */
   violations(json: string, value: unknown): readonly Violation[] {
-    if (value !== undefined && !this.#numbers.concerns(json)) return this.#violationsOf(value)
-    return this.#numbers.withStandIns(json, (exact) => this.#violationsOf(exact))
+    const found = value === undefined ? null : this.#numbers.withDoubles(json, [], () => this.#violationsOf(value))
+    return found ?? this.#numbers.withStandIns(json, (exact) => this.#violationsOf(exact))
   }
 
   /**
@@ -82,14 +82,15 @@ export class JsonValidator {
    */
   parseValid(json: LongIntegerJson): [unknown] | null {
     const slots: (readonly [holder: object, key: string | number, integer: bigint])[] = []
-    let needsDigits = this.#numbers.concerns(json.text)
+    const rounded: number[] = []
     const root = json.parse((integer, holder, key) => {
       const double = Number(integer)
       slots.push([holder, key, integer])
-      needsDigits ||= this.#numbers.needsDigits(double)
+      rounded.push(double)
       return double
     })
-    if (root === null || needsDigits || this.#violationsOf(root[0]).length > 0) return null
+    const found = root && this.#numbers.withDoubles(json.text, rounded, () => this.#violationsOf(root[0]))
+    if (found?.length !== 0) return null
     for (const slot of slots) (slot[0] as Record<string | number, unknown>)[slot[1]] = slot[2]
     return root
   }
