@@ -24,6 +24,8 @@ export interface WorkloadContext {
   readonly recurring: { readonly names: readonly string[] } | null
   /** Whether clients must stop starting new operations. */
   readonly quiet: boolean
+  /** When the faults end. From then on, clients are expected to make progress. */
+  readonly calmFromUs?: number
   /** Adds an operation to the history. */
   begun(operation: Operation): void
   /**

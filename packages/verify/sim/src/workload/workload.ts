@@ -69,11 +69,11 @@ class SimWorkload implements Workload, WorkloadContext {
   readonly ledger: Ledger | null
   readonly recurring: RecurringTopics | null
   readonly denied: WorkloadOptions['denied']
+  readonly calmFromUs: number
   progress = 0
   quiet = false
   private readonly clients: number
   private readonly transactions: TransactionsSpec | undefined
-  private readonly calmFromUs: number
   private readonly onOperationEnded: WorkloadOptions['onOperationEnded']
   private readonly compacted: WorkloadOptions['compacted']
   /** The programs that use the real client, or null if the run has none. */

@@ -168,7 +168,7 @@ export class TransactionalProducer {
     if (!raisesEpoch) {
       const isAdded = await this.retry(async () => {
         const response = await this.sendToCoordinator(AddOffsetsToTxnApi, [0, 4], common)
-        return response?.errorCode ?? null
+        return this.followCoordinator(response?.errorCode)
       })
       if (!isAdded) return false
     }
@@ -239,7 +239,7 @@ export class TransactionalProducer {
     }
     const isAdded = await this.retry(async () => {
       const response = await this.sendToCoordinator(AddPartitionsToTxnApi, [0, CLIENT_ADDS_UNTIL], request)
-      return response?.resultsByTopicV3AndBelow[0]?.resultsByPartition[0]?.partitionErrorCode ?? null
+      return this.followCoordinator(response?.resultsByTopicV3AndBelow[0]?.resultsByPartition[0]?.partitionErrorCode)
     })
     if (isAdded) this.added.add(view)
     return isAdded
@@ -283,8 +283,14 @@ export class TransactionalProducer {
     })
   }
 
+  /** Returns a response's error code, or null without a response. Forgets a coordinator that may have moved. */
+  private followCoordinator(error: number | undefined): number | null {
+    if (error !== ErrorCode.NONE && error !== ErrorCode.CONCURRENT_TRANSACTIONS) this.coordinator.invalidate()
+    return error ?? null
+  }
+
   private backOff(response: { readonly errorCode: number } | null): Promise<void> {
-    if (response?.errorCode !== ErrorCode.CONCURRENT_TRANSACTIONS) this.coordinator.invalidate()
+    this.followCoordinator(response?.errorCode)
     return sleep(this.client, RETRY_US)
   }
 }

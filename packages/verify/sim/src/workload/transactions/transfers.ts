@@ -37,7 +37,8 @@ export class Transfers extends TransactionalRole {
     await producer.prepare()
     const transaction = ledger.begin(options.transactionalId, this.nextName(), client.nowUs)
     const isSent = await this.transfer(producer, transaction, accounts)
-    const isForgotten = !context.quiet && draw.chance(FORGOTTEN_PERCENT)
+    const isCalm = context.quiet || client.nowUs >= (context.calmFromUs ?? Number.POSITIVE_INFINITY)
+    const isForgotten = !isCalm && draw.chance(FORGOTTEN_PERCENT)
     if (isForgotten) await sleep(client, options.timeoutMs * 1_000 + draw.between(0, 2_000_000))
     await producer.end(transaction, isSent && (isForgotten || draw.chance(COMMIT_PERCENT)))
   }
