@@ -1,11 +1,11 @@
-import { errorMessage } from '@millrace/base'
+import { errorMessage, pluralize } from '@millrace/base'
 import type { SourceContext, SourcePosition, SourceRemoval, TableComparison } from '@millrace/connect'
 import { type ChunkSource, type DescribedTable, TableLocked } from './chunks.ts'
 import type { EventConfig } from './config.ts'
 import { type ChunkRequest, type ClosedWindow, IncrementalSnapshot, type RowKey } from './incremental-snapshot.ts'
 import { createFilter } from './names.ts'
 import { RepairRequests } from './repair-requests.ts'
-import type { Reason, TableStates } from './table-states.ts'
+import { leavesSurplus, type Reason, type TableStates } from './table-states.ts'
 
 /** The database's part of a repair. A chunk must reflect all changes that were streamed, or say which it may miss. */
 export interface RepairSource extends Pick<ChunkSource, 'describe' | 'readChunk'> {
@@ -60,14 +60,17 @@ const MANY_ROWS = 1_000
 /** After a repair, its table rests this many times as long as it took. Events in between share the next repair. */
 const PAUSE_FACTOR = 2
 const MAX_BACKOFF_MS = 300_000
+const SKIPS_TRUNCATES = 'skipped.operations contains t'
+const SHORTENED =
+  'retention has deleted records, so sinks may keep rows for which no delete event was written. Remove those, set cleanup.policy=compact, and run millrace connector verify --repair'
 
 /**
  * Makes the topics that `TableStates` has marked equal to their tables again, one at a time and while streaming
  * continues:
  *
  * 1. The worker compares the table with its topic, as `millrace connector verify` does.
- * 2. The keys that only the topic has get delete events. They come first, because in a sink they may hold a unique
- *    value that another row needs.
+ * 2. The connector's own keys that only the topic has get delete events. They come first, because in a sink they may
+ *    hold a unique value that another row needs.
  * 3. The missing and changed rows are read in chunks. A chunk is held back until streaming has passed the end that the
  *    log had after the read, and rows that change meanwhile are dropped from it.
  *
@@ -170,16 +173,22 @@ export class Repairs {
     const described = yield* whenUnlocked(() => source.describe(table))
     const skipsTruncates = context.config['skipped.operations']?.includes('t') === true
     if (described.table.key.length === 0) {
-      if (skipsTruncates) throw new KeptRows()
+      if (skipsTruncates) throw new KeptRows(SKIPS_TRUNCATES)
       yield { reloaded: table }
       return false
     }
     await using comparison = yield* this.compare(job)
-    const { surplus } = comparison.counts
+    const { surplus, foreign } = comparison.counts
     const keepsSurplus = surplus > 0 && skipsTruncates && !reasons.includes('requested')
     if (!keepsSurplus) yield* this.deleteSurplus(comparison, described)
     yield* this.rereadDifferences(comparison, job)
-    if (keepsSurplus) throw new KeptRows()
+    if (keepsSurplus) throw new KeptRows(SKIPS_TRUNCATES)
+    if (foreign > 0)
+      throw new KeptRows(
+        `another writer may own ${pluralize(foreign, 'key')} that the table lacks. If there is none, run millrace connector verify --repair`,
+      )
+    if (comparison.isShortened && !reasons.includes('requested') && reasons.some(leavesSurplus))
+      throw new KeptRows(SHORTENED)
     context.log.info({ table, reasons, ...comparison.counts }, 'a topic was repaired')
     return true
   }
@@ -193,7 +202,8 @@ export class Repairs {
     }
     onProgress(0)
     const signal = AbortSignal.any([context.signal, this.stopController.signal])
-    const comparing = context.compare(table, { signal, hasNewKey: reasons.includes('rekeyed'), onProgress })
+    const [hasNewKey, ownsAllKeys] = [reasons.includes('rekeyed'), reasons.includes('requested')]
+    const comparing = context.compare(table, { signal, hasNewKey, ownsAllKeys, onProgress })
     const state = { isSettled: false, isTaken: false }
     void Promise.allSettled([comparing]).then(() => (state.isSettled = true))
     try {
@@ -274,12 +284,8 @@ export class Repairs {
   }
 }
 
-/** The settings keep the surplus rows in the topic, so another attempt would change nothing. */
-class KeptRows extends Error {
-  constructor() {
-    super('skipped.operations contains t')
-  }
-}
+/** Surplus rows may remain, and another attempt would change nothing. */
+class KeptRows extends Error {}
 
 /** Retries a read while its table is locked. The limit lets other tables have their turn. */
 async function* whenUnlocked<Result>(read: () => Promise<Result>): Steps<Result> {

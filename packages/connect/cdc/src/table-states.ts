@@ -28,8 +28,10 @@ const WARNINGS = {
 /** Why a topic is not a whole copy of its table. */
 export type Reason = keyof typeof WARNINGS
 
-/** A read replaces missing and outdated rows. The other reasons can leave rows that the table no longer has. */
-const ENDED_BY_READ: ReadonlySet<string> = new Set<Reason>(['unread', 'altered'])
+/** Whether a reason can leave rows that the table no longer has. A read ends the other reasons. */
+export function leavesSurplus(reason: Reason): boolean {
+  return reason !== 'unread' && reason !== 'altered'
+}
 
 /** The reasons that leave nothing but rows that were removed with their table or partition. */
 const ONLY_SURPLUS: ReadonlySet<string> = new Set<Reason>(['former', 'partition', 'gap'])
@@ -219,7 +221,7 @@ export class TableStates<Position> {
   onRowsRead(table: string, markId: string | undefined): void {
     const mark = this.marks.get(table)
     if (mark === undefined || mark.id !== markId) return
-    const reasons = mark.reasons.filter((reason) => !ENDED_BY_READ.has(reason))
+    const reasons = mark.reasons.filter(leavesSurplus)
     this.setMark(table, reasons.length === 0 ? null : { id: mark.id, reasons })
   }
 

@@ -69,6 +69,8 @@ export interface CompareOptions {
   readonly signal: AbortSignal
   /** Whether the table's key has changed, so that equal values in other key fields are not the same key. */
   readonly hasNewKey: boolean
+  /** Whether a key can be surplus although its last record does not name this connector as its writer. */
+  readonly ownsAllKeys: boolean
   /** Called about once a second with the number of rows and records that have been read. */
   readonly onProgress: (count: number) => void
 }
@@ -77,10 +79,15 @@ export interface CompareOptions {
 export interface TableComparison extends AsyncDisposable {
   /** The number of rows in the table. */
   readonly rows: number
-  /** The number of keys that only the topic has, that only the table has, and whose values differ. */
-  readonly counts: Readonly<Record<'surplus' | 'missing' | 'changed', number>>
   /**
-   * Yields the keys that only the topic has. A key whose row was written after the comparison is left out. This holds
+   * The number of keys that only the topic has (from this connector, or from other writers), that only the table has,
+   * and whose values differ.
+   */
+  readonly counts: Readonly<Record<'surplus' | 'foreign' | 'missing' | 'changed', number>>
+  /** Whether retention has deleted records, so that consumers may have surplus keys that the topic no longer shows. */
+  readonly isShortened: boolean
+  /**
+   * Yields the surplus keys. A key whose row was written after the comparison is left out. This holds
    * only if each batch is requested in `poll` between two transactions, and that call returns its delete events.
    */
   surplusKeys(): AsyncIterable<readonly Data[]>

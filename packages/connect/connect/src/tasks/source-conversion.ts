@@ -1,7 +1,7 @@
 import { topicNameProblem } from '@millrace/base'
 import { isAccessError, type ProducerRecord } from '@millrace/client'
 import type { Encoded } from '../converters/converter.ts'
-import { COPIED_FROM, COPIED_TO, NOTHING, type SourceRecord } from '../record.ts'
+import { COPIED_FROM, COPIED_TO, type Header, NOTHING, type SourceRecord } from '../record.ts'
 import { STRING } from '../schema.ts'
 import { transformed } from '../transforms/chain.ts'
 import type { ConnectRecord } from '../transforms/transformation.ts'
@@ -14,12 +14,28 @@ import { runStage } from './error-handling.ts'
  */
 const DENIED = new WeakMap<object, SourceRecord>()
 
+/**
+ * Returns the header that tells a repair which records are the connector's own. It is encoded once, as the other headers
+ * are, so that the sinks' header converters can read it.
+ */
+export async function writerHeader({ converters }: ConversionDeps, writer: string): Promise<WriterHeader> {
+  const header = { key: '__connect.writer', schema: STRING, value: writer }
+  // `ByteArrayConverter` rejects strings.
+  const encoded = await Promise.try(() => converters.header.encode(header.key, header)).catch(() => null)
+  return { ...header, raw: Buffer.from(encoded ?? writer) }
+}
+
+export type WriterHeader = Header & { readonly raw: Buffer }
+
 /** Turns source records into producer records, by applying the transformations and then the converters. */
 export class SourceConversion {
   private readonly deps: ConversionDeps
+  private readonly headers: readonly Header[]
 
-  constructor(deps: ConversionDeps) {
+  /** Every record gets `headers`, before its transformations. */
+  constructor(deps: ConversionDeps, headers: readonly Header[] = []) {
     this.deps = deps
+    this.headers = headers
   }
 
   /**
@@ -69,7 +85,7 @@ export class SourceConversion {
 
   private attempt(record: SourceRecord): ProducerRecord | null | Promise<ProducerRecord | null> {
     const { transforms, converters } = this.deps
-    const routed = runStage('TRANSFORMATION', 'transforms', () => transformed(transforms, toConnectRecord(record)))
+    const routed = runStage('TRANSFORMATION', 'transforms', () => transformed(transforms, toConnectRecord(record, this.headers)))
     if (routed === null) return null
     const changed = withCopyTopic(routed, record)
     const { topic } = changed
@@ -93,9 +109,10 @@ function checkTopicName(topic: string): void {
   if (problem !== null) throw new Error(`"${topic}" is not a valid topic name: ${problem}`)
 }
 
-function toConnectRecord(record: SourceRecord): ConnectRecord {
-  const { copiedFrom, headers = [] } = record
-  if (copiedFrom === undefined) return { key: NOTHING, headers, ...record }
+function toConnectRecord(record: SourceRecord, common: readonly Header[]): ConnectRecord {
+  const { copiedFrom } = record
+  const headers = record.headers === undefined ? common : [...record.headers, ...common]
+  if (copiedFrom === undefined) return { key: NOTHING, ...record, headers }
   return { key: NOTHING, ...record, headers: [...headers, { key: COPIED_FROM, schema: STRING, value: copiedFrom }] }
 }
 

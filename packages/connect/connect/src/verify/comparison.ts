@@ -8,6 +8,8 @@ import { Lines, type SpillOptions } from './spill.ts'
 export interface TopicChange {
   readonly change: RowChange
   readonly at: RecordPosition
+  /** Whether the record may be that of another writer than the source connector. */
+  readonly isForeign?: boolean
 }
 
 /**
@@ -37,8 +39,11 @@ export interface Sides {
 
 /** A key whose rows in the topic and the table have not been confirmed equal. */
 export interface Suspect extends Pick<KeyVerdict, 'table' | 'key' | 'place'> {
-  /** Whether only the topic is known to have the row, or only the table. Otherwise its values may differ. */
-  readonly kind: 'surplus' | 'missing' | 'changed'
+  /**
+   * Whether only the topic is known to have the row (`foreign` if from another writer), or only the table. Otherwise its
+   * values may differ.
+   */
+  readonly kind: 'surplus' | 'foreign' | 'missing' | 'changed'
 }
 
 interface TableState {
@@ -132,11 +137,11 @@ export class Comparison {
 
   private async readRecords(when: 'early' | 'late'): Promise<void> {
     for await (const records of this.sides.records()) {
-      for (const { change, at } of records) {
+      for (const { change, at, isForeign = false } of records) {
         const state = this.stateOf(change.table)
         if (change.kind === 'truncate') state[when].set(at.stream, at)
         else if (this.wants(state, change.key))
-          this.round.record(when, change, { ...at, row: change.kind === 'write' ? change.row : null })
+          this.round.record(when, change, { ...at, isForeign, row: change.kind === 'write' ? change.row : null })
       }
       await this.round.drain()
     }
@@ -210,7 +215,8 @@ export class Comparison {
     state.keys?.add(key)
     this.round.suspect(judged)
     const isSurplus = finding === 'different' && verdict.kind === 'onlyInTopic'
-    const kind = isSurplus ? 'surplus' : verdict.kind === 'onlyInTable' ? 'missing' : 'changed'
+    const surplus = judged.version?.isForeign === true ? 'foreign' : 'surplus'
+    const kind = isSurplus ? surplus : verdict.kind === 'onlyInTable' ? 'missing' : 'changed'
     this.suspectLines.add(JSON.stringify({ table, key, place, kind } satisfies Suspect))
   }
 

@@ -11,6 +11,7 @@ export interface RecordPosition {
 /** A key's row after applying its records up to this position. The row is null after a delete. */
 export interface Version extends RecordPosition {
   readonly row: RowImage | null
+  readonly isForeign: boolean
 }
 
 export type Verdict =

@@ -61,7 +61,7 @@ function digest(cell: Cell): Cell {
 const DIGEST = '\uFFFF'
 
 type Line =
-  | readonly [key: string, table: number, kind: 'early' | 'late', PackedRow, stream: number, number, number]
+  | readonly [key: string, table: number, kind: 'early' | 'late', PackedRow, stream: number, number, number, 0 | 1]
   | readonly [key: string, table: number, kind: 'row', PackedRow, place: string | null]
   | readonly [key: string, table: number, kind: 'suspect']
 
@@ -79,8 +79,9 @@ export class Round {
   }
 
   record(kind: 'early' | 'late', { table, key }: Pick<KeyVerdict, 'table' | 'key'>, version: Version): void {
-    const { row, stream, offset, timestamp } = version
-    this.add([key, this.codec.tables.intern(table), kind, this.codec.pack(row), stream, offset, timestamp])
+    const { row, stream, offset, timestamp, isForeign } = version
+    const { codec } = this
+    this.add([key, codec.tables.intern(table), kind, codec.pack(row), stream, offset, timestamp, isForeign ? 1 : 0])
   }
 
   row(table: string, { key, row, place }: TableRow): void {
@@ -132,7 +133,7 @@ export class Round {
     else if (line[2] === 'row') history.read(this.codec.unpack(line[3]) as RowImage, line[4])
     else {
       const position: RecordPosition = { stream: line[4], offset: line[5], timestamp: line[6] }
-      history[line[2]]({ ...position, row: this.codec.unpack(line[3]) })
+      history[line[2]]({ ...position, row: this.codec.unpack(line[3]), isForeign: line[7] === 1 })
     }
   }
 

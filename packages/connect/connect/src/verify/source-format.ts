@@ -4,15 +4,18 @@ import { anyJson, decodeValue } from '../converters/json-values.ts'
 import { type Data, NOTHING, type SourceRecord } from '../record.ts'
 import { fieldSchema, type Schema } from '../schema.ts'
 import type { ConversionDeps } from '../tasks/conversion-deps.ts'
+import type { WriterHeader } from '../tasks/source-conversion.ts'
 import { transformed } from '../transforms/chain.ts'
 import type { ConnectRecord, Fields } from '../transforms/transformation.ts'
-import type { Cell, ComparedColumn, KeyedRow, OpenSourceTable, RowChange, RowImage } from '../verifier.ts'
+import type { Cell, ComparedColumn, KeyedRow, OpenSourceTable, RowImage } from '../verifier.ts'
+import type { TopicChange } from './comparison.ts'
 import type { StoredRecord } from './topics.ts'
 import { cellMaker, columnUncertainty, comparableType, type ValueForms } from './cells.ts'
 
 /** The transformations and converters through which a source's records pass. */
 export interface Conversion extends Pick<ConversionDeps, 'transforms'> {
   readonly converters: Pick<ConversionDeps['converters'], 'key' | 'value'>
+  readonly writer?: WriterHeader | undefined
 }
 
 interface SourceFormatDeps extends Conversion {
@@ -85,18 +88,28 @@ export class SourceFormat {
   }
 
   /** Converts a topic record to a row change, or null if it identifies no row. */
-  async toChange({ topic, key, value, headers }: StoredRecord): Promise<RowChange | null> {
+  async toChange({ topic, key, value, headers }: StoredRecord): Promise<Omit<TopicChange, 'at'> | null> {
     const { table, deps } = this
     const data = await deps.converters.value.decode(topic, value, headers)
-    if (this.isEnvelope && toFields(data.value)['op'] === 't') return { kind: 'truncate', table }
+    if (this.isEnvelope && toFields(data.value)['op'] === 't') return { change: { kind: 'truncate', table } }
     if (key === null) return null
     const decoded = await deps.converters.key.decode(topic, key, headers)
     const text = this.keyText(decoded)
     if (this.keySchemas.size < MAX_KEY_SCHEMAS)
       this.keySchemas.set(Object.keys(toFields(decoded.value)).join('\0'), decoded.schema)
     const row = this.extractRow(data)
-    if (row === null) return { kind: 'delete', table, key: text }
-    return { kind: 'write', table, key: text, row: this.toRowImage(row, null) }
+    if (row === null) return { change: { kind: 'delete', table, key: text } }
+    const change = { kind: 'write', table, key: text, row: this.toRowImage(row, null) } as const
+    return { change, isForeign: !this.isOwn(headers, data) }
+  }
+
+  /** Whether a record names this connector as its writer. Those of Debezium and of earlier releases have no header. */
+  private isOwn(headers: StoredRecord['headers'], { value }: Data): boolean {
+    const { writer } = this.deps
+    const named = headers.findLast(({ key }) => key === writer?.key)?.value
+    if (writer !== undefined && named) return writer.raw.equals(named)
+    const [source, own] = [value, this.example.value.value].map((event) => toFields(toFields(event)['source']))
+    return source?.['name'] === own?.['name'] && source?.['db'] === own?.['db']
   }
 
   /** Converts a table row to the form in which a consumer would receive it. Returns null if `wants` rejects its key. */

@@ -86,7 +86,7 @@ export class SourceSides implements Sides {
         if (this.problems.has(name)) continue
         const change = await format.toChange(record).catch((error: unknown) => this.unreadable(name, record, error))
         if (change === null) this.withKeyless.add(name)
-        else changes.push({ change, at: this.topics.recordPosition(record) })
+        else changes.push({ ...change, at: this.topics.recordPosition(record) })
       }
       yield changes
     }
@@ -119,6 +119,11 @@ export class SourceSides implements Sides {
     if (verdict.kind !== 'onlyInTable' || version !== null) return null
     if (this.topics.shortened.has(format.topic)) return 'the topic has no record, but its oldest records were deleted'
     return this.withKeyless.has(table) ? 'the topic has no record with the key, but records without a key' : null
+  }
+
+  /** Whether something other than compaction has deleted the oldest records of a table's topic. */
+  isShortened({ format }: FollowedTable): boolean {
+    return this.topics.shortened.has(format.topic)
   }
 
   formatKey(table: string, key: string): string {

@@ -23,7 +23,7 @@ const MAX_WRITTEN = 1_000_000
 /** Compares one table with its topic for the connector's own task, which then writes the corrections. */
 export async function compareTable(
   table: string,
-  { signal, hasNewKey, onProgress }: CompareOptions,
+  { signal, hasNewKey, ownsAllKeys, onProgress }: CompareOptions,
   deps: TableComparisonDeps,
 ): Promise<TableComparison> {
   await using stack = new AsyncDisposableStack()
@@ -43,14 +43,18 @@ export async function compareTable(
   if (problem !== null || followed === undefined) throw new Error(problem ?? 'the connector does not capture the table')
   if (followed.format.isRouted && sides.unopened !== null)
     throw new Error(`it may share its topic with ${sides.unopened}, which cannot be read`)
-  const counts = { surplus: 0, missing: 0, changed: 0 }
+  const counts = { surplus: 0, foreign: 0, missing: 0, changed: 0 }
+  const isSurplus = ({ kind }: Suspect): boolean => kind === 'surplus' || (ownsAllKeys && kind === 'foreign')
   for await (const suspects of comparison.suspects())
-    for (const { kind, place } of suspects) if (kind === 'surplus' || place !== null) counts[kind]++
+    for (const suspect of suspects)
+      if (isSurplus(suspect)) counts.surplus++
+      else if (suspect.kind === 'foreign' || suspect.place !== null) counts[suspect.kind]++
   const resources = result.move()
   return {
     rows: comparison.report()[0]?.rows ?? 0,
     counts,
-    surplusKeys: () => surplusKeys(followed, { comparison, sides, flush: deps.flush }),
+    isShortened: sides.isShortened(followed),
+    surplusKeys: () => surplusKeys(followed, { batches: inBatches(comparison, isSurplus), sides, flush: deps.flush }),
     async *locators({ withMissing }) {
       const isWanted = ({ kind, place }: Suspect): boolean => place !== null && (withMissing || kind !== 'missing')
       for await (const batch of inBatches(comparison, isWanted)) yield batch.map(({ place }) => place as string)
@@ -60,7 +64,7 @@ export async function compareTable(
 }
 
 interface SurplusDeps extends Pick<TableComparisonDeps, 'flush'> {
-  readonly comparison: Comparison
+  readonly batches: AsyncIterable<readonly Suspect[]>
   readonly sides: SourceSides
 }
 
@@ -70,10 +74,10 @@ interface SurplusDeps extends Pick<TableComparisonDeps, 'flush'> {
  */
 async function* surplusKeys(
   { format, open }: FollowedTable,
-  { comparison, sides, flush }: SurplusDeps,
+  { batches, sides, flush }: SurplusDeps,
 ): AsyncGenerator<readonly Data[]> {
   const written = new Set<string>()
-  for await (const batch of inBatches(comparison, ({ kind }) => kind === 'surplus')) {
+  for await (const batch of batches) {
     await flush()
     for await (const records of sides.records())
       for (const { change } of records) if (change.kind === 'write') written.add(change.key)

@@ -8,7 +8,7 @@ import { type ConversionDeps, conversionDeps } from '../tasks/conversion-deps.ts
 import type { ErrorHandling } from '../tasks/error-handling.ts'
 import { ExactlyOnceDelivery } from '../tasks/exactly-once.ts'
 import { withGracePeriod } from '../tasks/grace-period.ts'
-import { SourceConversion } from '../tasks/source-conversion.ts'
+import { SourceConversion, type WriterHeader, writerHeader } from '../tasks/source-conversion.ts'
 import { AtLeastOnceDelivery, type DeliveryDeps } from '../tasks/source-delivery.ts'
 import { runSourceTask } from '../tasks/source-loop.ts'
 import { compareTable } from '../verify/table-comparison.ts'
@@ -35,6 +35,8 @@ export class SourceRun<Keys extends ConfigKeys> {
   private failure: { readonly error: unknown } | null = null
   /** Whether any error has occurred. Unlike `failure`, this includes errors during shutdown. */
   private hasFailed = false
+  /** Set for a connector that can repair its topics. */
+  private writer: WriterHeader | undefined
 
   constructor(deps: TaskRunDeps, resources: RunResources, context: TaskContext<ConfigOf<Keys>>) {
     this.deps = deps
@@ -48,6 +50,8 @@ export class SourceRun<Keys extends ConfigKeys> {
     const { client, config, offsets } = this.resources
     const { stopController, mayWrite, lost } = this.deps
     if (isAccessError(lastError)) await this.checkSchema(lastError as Error)
+    if (connector.verifier !== undefined)
+      this.writer = await writerHeader(this.createConversionDeps(), `${config['group.id']}/${this.deps.connector}`)
     // If the task was reassigned while it was loading, stop before its producer fences the new owner.
     if (!mayWrite()) return
     const isExact = this.writesExactlyOnce(connector)
@@ -158,7 +162,7 @@ export class SourceRun<Keys extends ConfigKeys> {
         compareTable(table, options, {
           openVerifier: (signal) => plugin.verifier?.({ ...this.context, ...own, signal }),
           openTopics: (session, named) => Topics.of({ session, clients }, named),
-          conversion: this.createConversionDeps(),
+          conversion: { ...this.createConversionDeps(), writer: this.writer },
           foreignTopics: this.foreignTopics(),
           flush,
           timeoutMs: COMPARISON_TIMEOUT_MS + config['offset.flush.interval.ms'],
@@ -190,7 +194,7 @@ export class SourceRun<Keys extends ConfigKeys> {
       offsets,
       budget,
       errors: conversion.errors,
-      conversion: new SourceConversion(conversion),
+      conversion: new SourceConversion(conversion, this.writer && [this.writer]),
       signal,
       mayWrite,
       topic: (name) => creation.prepare(name),
