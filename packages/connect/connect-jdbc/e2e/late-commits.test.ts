@@ -122,6 +122,40 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
     expect(await ids(run, 1)).toEqual([1])
   })
 
+  it('does not wait for a transaction of other tables in the mode incrementing', async ({ skip }) => {
+    skip(!isPostgres, 'InnoDB does not show the tables of a transaction')
+    const other = await connect()
+    await other.execute(`BEGIN; ${ELSEWHERE}`)
+    await database.query(INSERT)
+    await using run = await runSource(jdbcSource, settings('incrementing'))
+    expect(await ids(run, 2)).toEqual([1, 2])
+    await other.execute(INSERT)
+    await database.query(INSERT)
+    await expect.poll(() => run.reports.statuses[0]).toContain('rows wait for the transaction')
+    await other.execute('COMMIT')
+    expect(await ids(run, 2)).toEqual([3, 4])
+  })
+
+  it.for([
+    ['its own sequence', 'orders_id_seq', 'SELECT 1'],
+    ['a sequence of no table', 'shared', 'CREATE SEQUENCE shared START 2'],
+    [
+      'the sequence of another table',
+      'other_id_seq',
+      "SELECT setval('other_id_seq', 1); ALTER TABLE orders ALTER id SET DEFAULT nextval('other_id_seq')",
+    ],
+  ] as const)('waits for a transaction that has only taken a number from %s', async ([, sequence, setup], { skip }) => {
+    skip(!isPostgres, 'only PostgreSQL has sequences')
+    await database.query(setup)
+    const late = await connect()
+    await late.execute(`BEGIN; SELECT nextval('${sequence}')`)
+    await database.query(`INSERT INTO orders (id) VALUES (nextval('${sequence}'))`)
+    await using run = await runSource(jdbcSource, settings('incrementing'))
+    await expect.poll(() => run.reports.statuses[0]).toContain('rows wait for the transaction')
+    await late.execute(`INSERT INTO orders (id) VALUES (currval('${sequence}')); COMMIT`)
+    expect(await ids(run, 3)).toEqual([1, 2, 3])
+  })
+
   it.each(MODES)('waits for a long transaction in the mode %s, and warns after a minute', async (mode) => {
     const long = await connect()
     await long.execute(`BEGIN; ${INSERT}`)

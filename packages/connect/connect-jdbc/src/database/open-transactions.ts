@@ -5,6 +5,7 @@ export interface OpenTransaction {
   readonly name: string
   /** An upper bound of the transaction's age, or null if the user may not see it. */
   readonly ageMs: number | null
+  /** Whether it may have written to the table, or taken a number for it. */
   readonly hasWritten: boolean
   /** Whether the transaction was prepared before the server restarted, so that its ID and its age prove nothing. */
   readonly isRecovered: boolean
@@ -18,16 +19,25 @@ export type OpenTransactions = readonly OpenTransaction[] | { readonly hiddenBec
  * virtual ID when it is prepared. Writes and `nextval` take a RowExclusiveLock. Vacuums and the cursors of other source
  * tasks are left out, because they write no rows. So are the prepared transactions of other tables.
  *
- * `$1` names the polled table. Every write counts for a view or a query, whose tables are unknown.
+ * `$1` names the polled table. Its numbers can come from its defaults, or from any sequence that no other table owns.
+ * Every write counts for a view or a query, whose tables are unknown.
  */
 export const POSTGRES_TRANSACTIONS = `
   WITH RECURSIVE parts AS (
     SELECT oid FROM pg_class WHERE oid = to_regclass($1) AND relkind IN ('r', 'p')
     UNION SELECT inhrelid FROM pg_inherits JOIN parts ON inhparent = parts.oid),
+  sources AS (
+    TABLE parts
+    UNION SELECT seqrelid FROM pg_sequence WHERE NOT EXISTS (
+      SELECT FROM pg_depend WHERE (classid, objid) = ('pg_class'::regclass, seqrelid) AND deptype IN ('a', 'i')
+        AND refobjid NOT IN (TABLE parts))
+    UNION SELECT refobjid FROM pg_depend JOIN pg_attrdef ON (classid, objid) = ('pg_attrdef'::regclass, pg_attrdef.oid)
+      WHERE adrelid IN (TABLE parts)),
   open AS (
     SELECT virtualtransaction AS id, coalesce('the transaction of pid ' || pid, 'a prepared transaction') AS name,
       ceil(extract(epoch FROM clock_timestamp() - min(xact_start)) * 1000) AS "ageMs",
-      bool_or(mode = 'RowExclusiveLock') AS "hasWritten", virtualtransaction LIKE '-1/%' AS "isRecovered", pid,
+      bool_or(mode = 'RowExclusiveLock' AND (NOT EXISTS (TABLE parts) OR relation IN (TABLE sources))) AS "hasWritten",
+      virtualtransaction LIKE '-1/%' AS "isRecovered", pid,
       bool_or(mode = 'RowExclusiveLock' AND (NOT EXISTS (TABLE parts) OR relation IN (TABLE parts)))
         IS NOT TRUE AS "isElsewhere"
     FROM pg_locks LEFT JOIN pg_stat_activity USING (pid)

@@ -79,7 +79,7 @@ export class Horizon {
 
   private async list(database: Database): Promise<readonly OpenTransaction[]> {
     const open = await database.openTransactions(this.selection)
-    // A transaction that has only read has taken no number, but PostgreSQL has already fixed its `now()`.
+    // Any other transaction can take only higher numbers from now on, but PostgreSQL has already fixed its `now()`.
     if (!('hiddenBecause' in open)) return open.filter(({ hasWritten }) => hasWritten || this.isTime)
     if (this.isTime && this.config['timestamp.delay.interval.ms'] > 0) return []
     const fix = this.isTime
