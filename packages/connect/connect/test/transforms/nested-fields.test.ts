@@ -19,6 +19,11 @@ it.each([
   expect(apply(type, key, { op: 'c', after: { id: 1 } })).toEqual({ op: 'c', after: { id: 1 } })
 })
 
+it('ReplaceField does not take a record with a field named op for a change event', () => {
+  const record = { op: 'transfer', payer: { ssn: '078-05-1120' } }
+  expect(apply('ReplaceField$Value', 'exclude', record)).toEqual(record)
+})
+
 it('MaskField refuses by the schema, even while the nested struct is null', () => {
   const row: Schema = { type: 'struct', optional: true, fields: [{ name: 'ssn', schema: { type: 'string' } }] }
   const value = {
