@@ -1,7 +1,8 @@
 import {
   type ConfigProblem,
   type Logger,
-  exactTypes,
+  hasExactTypes,
+  typesOffset,
   type Properties,
   type Schema,
   type SourceContext,
@@ -17,11 +18,11 @@ import { Heartbeats } from './heartbeats.ts'
 import type { ClosedWindow } from './incremental-snapshot.ts'
 import type { NameLister } from './missing-tables.ts'
 import { createFilter, compilePattern, splitName, topicName } from './names.ts'
-import { ProtectedColumns } from './protected-columns.ts'
+import { PROTECTED, ProtectedColumns } from './protected-columns.ts'
 import { SignalTable } from './signals.ts'
 import { TableEvents, type EventSettings, Clock } from './table-events.ts'
 import type { TableStates } from './table-states.ts'
-import { TopicNames } from './topic-names.ts'
+import { NAMED, TopicNames } from './topic-names.ts'
 import { Transactions, type TransactionStart } from './transactions.ts'
 import type { Column, Row, Table } from './types.ts'
 
@@ -47,6 +48,9 @@ interface StartOptions {
   readonly listNames: NameLister<'table' | 'column'>
   readonly includes: (path: Table['path']) => boolean
 }
+
+/** The offset field that tells the next task that the offsets were reset. */
+const WAS_RESET = 'was_reset'
 
 /** Converts database changes to Debezium change events. Each task has one instance. */
 export class ChangeEvents {
@@ -99,9 +103,11 @@ export class ChangeEvents {
     const tables = (await listNames('table', Number.MAX_SAFE_INTEGER)).map(splitName).filter(includes)
     const server = config['topic.prefix']
     const own = offsets.filter(({ sourcePartition }) => sourcePartition['server'] === server)
-    const types = exactTypes(own, { server })
-    this.hasExactTypes = types !== null
-    this.typesOffset = own.length === 0 ? types : null
+    const wasReset = own.some(({ sourceOffset }) => WAS_RESET in sourceOffset)
+    this.hasExactTypes = hasExactTypes(own)
+    this.typesOffset = own.length === 0 || wasReset ? typesOffset(own, { server }) : null
+    // A snapshot does not remove the rows that were deleted between the former position and its own.
+    if (wasReset) for (const path of tables) if (!this.signals.has(path)) states?.mark(path.join('.'), 'gap')
     for (const path of topics.start(tables))
       if (own.length > 0) states?.mark(path.join('.'), 'unread', 'its topic name was also that of another table')
     await protectedColumns.start(listNames)
@@ -113,8 +119,8 @@ export class ChangeEvents {
     const facts = [this.topics, this.protectedColumns].flatMap(({ records }) => records.takeChanges())
     if (this.typesOffset !== null) facts.unshift(this.typesOffset)
     this.typesOffset = null
-    const rest = this.options.states?.saveWith(items) ?? items
-    return facts.length === 0 ? rest : [...facts, ...rest]
+    const rest = facts.length === 0 ? items : [...facts, ...items]
+    return this.options.states?.saveWith(rest) ?? rest
   }
 
   /**
@@ -194,6 +200,16 @@ export class ChangeEvents {
     const mode = config['event.processing.failure.handling.mode']
     context.reject(position, error, mode === 'skip' ? 'ignore' : mode)
   }
+}
+
+/** Keeps what the offsets record about the topics, and makes the next task repair them. */
+export function offsetsAfterReset(offsets: readonly SourcePosition[]): readonly SourcePosition[] {
+  const byServer = Map.groupBy(offsets, ({ sourcePartition }) => sourcePartition['server'] ?? null)
+  return [...byServer].flatMap(([server, own]) => {
+    const { sourcePartition, sourceOffset } = typesOffset(own, { server })
+    const facts = own.filter((offset) => [NAMED, PROTECTED].some((field) => field in offset.sourcePartition))
+    return [{ sourcePartition, sourceOffset: { ...sourceOffset, [WAS_RESET]: true } }, ...facts]
+  })
 }
 
 /** Returns the part of `ChangeEvents` that selects tables, which validation can use without a task. */

@@ -1,4 +1,4 @@
-export { capturedNames, ChangeEvents, eventProblems, hasEventKey } from './change-events.ts'
+export { capturedNames, ChangeEvents, eventProblems, hasEventKey, offsetsAfterReset } from './change-events.ts'
 export type { EventOptions } from './change-events.ts'
 export { type ChunkPage, ChunkRows } from './chunk-rows.ts'
 export { chunkColumns, readNextChunk, TableLocked } from './chunks.ts'

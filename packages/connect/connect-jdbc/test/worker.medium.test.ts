@@ -6,7 +6,7 @@ import { DatabaseSync } from 'node:sqlite'
 import type { Worker } from '@millrace/connect'
 import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { configure, startCluster, startTestWorker } from '../../connect/test/workers.ts'
+import { ask, configure, startCluster, startTestWorker } from '../../connect/test/workers.ts'
 import { jdbcSink, jdbcSource } from '../src/index.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'connect-jdbc-'))
@@ -90,3 +90,31 @@ it('stores change events after ExtractNewRecordState, and reads the rows back in
     ],
   })
 }, 100_000)
+
+it.each([
+  ['DELETE', undefined],
+  ['PATCH', { offsets: [{ partition: { protocol: '1', table: 'visits' }, offset: null }] }],
+])('keeps the types of an earlier release after a %s of its offsets', async (method, body) => {
+  using database = new DatabaseSync(file, { timeout: 30_000 })
+  database.exec(`DROP TABLE IF EXISTS visits; CREATE TABLE visits (id INTEGER PRIMARY KEY, at TIMESTAMP);
+    INSERT INTO visits VALUES (1, '2024-02-12 10:11:12'), (2, '2024-02-12 10:11:13')`)
+  const config = {
+    'connector.class': 'jdbc-source',
+    'connection.url': `jdbc:sqlite:${file}`,
+    mode: 'incrementing',
+    'incrementing.column.name': 'id',
+    'table.whitelist': 'visits',
+    'topic.prefix': `${method}-`,
+  }
+  const path = `/connectors/${method}`
+  await ask(worker, 'POST', '/connectors', { name: method, config, initial_state: 'STOPPED' })
+  const offsets = [{ partition: { protocol: '1', table: 'visits' }, offset: { incrementing: 1 } }]
+  await expect.poll(() => ask(worker, 'PATCH', `${path}/offsets`, { offsets })).toMatchObject({ status: 200 })
+  expect(await ask(worker, method, `${path}/offsets`, body)).toMatchObject({ status: 200 })
+  await ask(worker, 'PUT', `${path}/resume`)
+  const [record] = await cluster.records(`${method}-visits`, { count: 2, timeoutMs: 30_000 })
+  expect(JSON.parse(record?.value ?? '{}')).toMatchObject({
+    schema: { fields: [{}, { name: 'org.apache.kafka.connect.data.Timestamp' }] },
+    payload: { id: 1 },
+  })
+})

@@ -1,5 +1,5 @@
 import { VERSION } from '@millrace/base'
-import { capturedNames, eventProblems, hasEventKey, compilePattern, TableStates } from '@millrace/cdc'
+import { capturedNames, eventProblems, hasEventKey, compilePattern, offsetsAfterReset, TableStates } from '@millrace/cdc'
 import { type ConfigContext, type ConfigProblem, problemsOf, type SourceConnector } from '@millrace/connect'
 import { parsePosition } from './binlog/position.ts'
 import type { ConnectorName } from './changes/source-info.ts'
@@ -37,6 +37,7 @@ function connector(name: ConnectorName, aliases: readonly string[]): SourceConne
       if (table === undefined && !TableStates.isState(sourcePartition) && !storesLists(sourcePartition))
         parsePosition(sourceOffset)
     },
+    offsetsAfterReset,
     validate,
     verifier: (context) => MySqlVerifier.open(name, context),
     createTask: () => new MySqlTask(name),

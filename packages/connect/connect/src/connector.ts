@@ -79,6 +79,11 @@ export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends C
   /** Checks a position that a user sets through the REST API. Throws if the connector could not start there. */
   checkPosition?(position: SourcePosition): void
   /**
+   * Returns the offsets that remain when a user removes all `offsets`, because they describe the topics rather than a
+   * position in the source. Default: none.
+   */
+  offsetsAfterReset?(offsets: readonly SourcePosition[]): readonly SourcePosition[]
+  /**
    * Lets `millrace connector verify` compare the tables with their topics. `context.offset` and `context.offsets`
    * reflect the progress of the running tasks.
    */

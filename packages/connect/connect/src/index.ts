@@ -21,7 +21,7 @@ export type { ReadWorkerConfig, WorkerConfig } from './settings/worker-config.ts
 export { dateField, dayOfYear, patternTokens } from './transforms/java-dates.ts'
 export * from './values/calendar.ts'
 export { base64, isFields, narrowInteger } from './values/forms.ts'
-export { columnError, EXACT_TYPES, exactTypes, lossReporter } from './values/losses.ts'
+export { columnError, EXACT_TYPES, hasExactTypes, lossReporter, typesOffset } from './values/losses.ts'
 export type { ReportLoss } from './values/losses.ts'
 export { exactFloatSql, LEADING_ZERO_BITS, parseArray, parseClock, parseHstore, parseInt64 } from './values/sql-text.ts'
 export type { Differences, TableReport, VerifyLine, VerifyProgress, VerifyReport } from './verify/report.ts'

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MillraceError, VERSION } from '@millrace/base'
 import {
-  exactTypes,
+  hasExactTypes,
+  typesOffset,
   type SourceConnector,
   type SourceContext,
   type SourcePosition,
@@ -46,6 +47,7 @@ export const jdbcSource: SourceConnector<typeof SOURCE_KEYS> = {
   },
   exactlyOnce: isIncrementingMode,
   checkPosition,
+  offsetsAfterReset: (offsets) => [typesOffset(offsets)],
   async taskConfigs(config, { most }) {
     if (config.query !== '') return [{}]
     const session = new Session(parseAddress(config))
@@ -84,9 +86,9 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     const selections: readonly Selection[] =
       config.query === '' ? tablesOfTask(properties) : [{ query: config.query.trim().replace(/;$/, '') }]
     const schedule: ScheduledReader[] = []
-    const types = exactTypes(await context.offsets())
-    const granularity = config['timestamp.granularity'] ?? (types && 'adaptive')
-    const starts: SourcePosition[] = types === null ? [] : [types]
+    const offsets = await context.offsets()
+    const granularity = config['timestamp.granularity'] ?? (hasExactTypes(offsets) ? 'adaptive' : null)
+    const starts: SourcePosition[] = hasExactTypes(offsets) ? [typesOffset(offsets)] : []
     const isFromNow = config['timestamp.initial'] === -1 && isTimestampMode(config)
     const first = isFromNow ? await this.firstStart() : configuredStart(config)
     if (isFromNow && context.task === 0 && config.query === '')

@@ -1,8 +1,10 @@
 import { ErrorCode, isObject } from '@millrace/base'
 import { type Admin, KafkaError, type NewOffset, type TopicPartition } from '@millrace/client'
+import type { SourceConnector } from '../connector.ts'
 import { anyJson } from '../converters/json-values.ts'
-import type { SourceMap, SourcePosition } from '../record.ts'
+import type { SourceMap } from '../record.ts'
 import { sinkGroupId } from '../settings/client-options.ts'
+import { mapKey } from '../settings/map-key.ts'
 import type { StoredConnector } from '../state/config-store.ts'
 import { requireConnector, requirePlugin } from './connector-routes.ts'
 import { asObject } from './request-properties.ts'
@@ -32,7 +34,7 @@ export function addOffsetRoutes({ server, worker, rest }: RouteDeps): void {
       const connector = await requirePlugin(worker, stored.config)
       await hasEnded(worker, stored)
       if (connector.kind === 'sink') await alterSink(worker, stored, offsets)
-      else await alterSource(worker, stored, { offsets, check: connector.checkPosition })
+      else await alterSource(worker, { name: stored.name, connector }, offsets)
       // Programs match on the words "altered successfully".
       return { message: 'Offsets altered successfully' }
     }),
@@ -41,10 +43,10 @@ export function addOffsetRoutes({ server, worker, rest }: RouteDeps): void {
     '/connectors/:name/offsets',
     rest.onLeader(async (request) => {
       const stored = requireConnector(worker, request)
-      const { kind } = await requirePlugin(worker, stored.config)
+      const connector = await requirePlugin(worker, stored.config)
       await hasEnded(worker, stored)
-      if (kind === 'sink') await resetSink(worker, stored)
-      else await resetSource(worker, stored)
+      if (connector.kind === 'sink') await resetSink(worker, stored)
+      else await alterSource(worker, { name: stored.name, connector })
       // Programs match on the words "reset successfully".
       return { message: 'Offsets reset successfully' }
     }),
@@ -87,30 +89,29 @@ async function sourceOffsets({ offsets }: RestWorker, { name }: StoredConnector)
   return offsets.all(name).map(({ sourcePartition: partition, sourceOffset: offset }) => ({ partition, offset }))
 }
 
-async function resetSource({ offsets }: RestWorker, { name }: StoredConnector): Promise<void> {
-  // Catch up first, because another worker may have just written offsets.
-  await offsets.readToEnd()
-  const positions = offsets.all(name).map(({ sourcePartition }) => ({ sourcePartition, sourceOffset: null }))
-  if (positions.length > 0) await offsets.topic.write(offsets.toRecords(name, positions))
-}
-
+/** Applies the requested changes, or removes all offsets if there is no list. */
 async function alterSource(
   { offsets: store }: RestWorker,
-  { name }: StoredConnector,
-  {
-    offsets,
-    check,
-  }: { readonly offsets: readonly RequestedOffset[]; readonly check: ((position: SourcePosition) => void) | undefined },
+  { name, connector }: { readonly name: string; readonly connector: SourceConnector },
+  requested?: readonly RequestedOffset[],
 ): Promise<void> {
-  for (const { partition: sourcePartition, offset: sourceOffset } of offsets)
+  const changes = (requested ?? []).map(({ partition, offset }) => ({ sourcePartition: partition, sourceOffset: offset }))
+  for (const { sourcePartition, sourceOffset } of changes)
     try {
-      if (sourceOffset !== null) check?.({ sourcePartition, sourceOffset })
+      if (sourceOffset !== null) connector.checkPosition?.({ sourcePartition, sourceOffset })
     } catch (error) {
       throw new RestError(400, (error as Error).message)
     }
-  const positions = offsets.map(({ partition, offset }) => ({ sourcePartition: partition, sourceOffset: offset }))
+  // Catch up first, because another worker may have just written offsets.
   await store.readToEnd()
-  await store.topic.write(store.toRecords(name, positions))
+  const stored = store.all(name)
+  const removals = stored.map(({ sourcePartition }) => ({ sourcePartition, sourceOffset: null }))
+  const removed = new Set(changes.flatMap((change) => (change.sourceOffset ? [] : mapKey(change.sourcePartition))))
+  const isReset = requested === undefined || stored.every(({ sourcePartition }) => removed.has(mapKey(sourcePartition)))
+  const kept = isReset && stored.length > 0 ? (connector.offsetsAfterReset?.(stored) ?? []) : []
+  const all = [...(isReset ? removals : []), ...kept, ...changes]
+  const last = new Map(all.map((change) => [mapKey(change.sourcePartition), change]))
+  if (last.size > 0) await store.topic.write(store.toRecords(name, [...last.values()]))
 }
 
 /** Runs an admin operation on a sink's consumer group, with that connector's credentials. */

@@ -25,14 +25,18 @@ export function columnError(column: string, cause: unknown): DataError {
   return new DataError(`${column}: ${(cause as Error).message}`, { cause })
 }
 
-/** The field of the source partition whose offset records that a connector began with exact types. */
+/** The field of the source partition whose offset records whether a connector began with exact types. */
 export const EXACT_TYPES = 'exact_types'
 
 /**
- * Decides whether a source uses exact types by default. A connector that already has offsets keeps the types of its
- * topics, and gets null. Any other must store the returned offset before its first record.
+ * Whether a source uses exact types by default. A new connector does, and must store `typesOffset` before its first
+ * record. One whose offsets lack that record keeps the types of its topics.
  */
-export function exactTypes(offsets: readonly SourcePosition[], scope: SourceMap = {}): SourcePosition | null {
-  const isExact = offsets.length === 0 || offsets.some(({ sourcePartition }) => EXACT_TYPES in sourcePartition)
-  return isExact ? { sourcePartition: { ...scope, [EXACT_TYPES]: true }, sourceOffset: { [EXACT_TYPES]: true } } : null
+export function hasExactTypes(offsets: readonly SourcePosition[]): boolean {
+  return offsets.length === 0 || offsets.some(({ sourceOffset }) => sourceOffset[EXACT_TYPES] === true)
+}
+
+/** Returns the offset that records the result of `hasExactTypes`. */
+export function typesOffset(offsets: readonly SourcePosition[], scope: SourceMap = {}): SourcePosition {
+  return { sourcePartition: { ...scope, [EXACT_TYPES]: true }, sourceOffset: { [EXACT_TYPES]: hasExactTypes(offsets) } }
 }
