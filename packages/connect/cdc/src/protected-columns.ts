@@ -17,23 +17,27 @@ interface SeenColumns {
 
 const OPTIONAL = 'column.rules.optional=true'
 
+/** Returns the settings that mask or exclude columns, each with its patterns. */
+export function hidingRules(properties: Properties): readonly (readonly [key: string, list: string])[] {
+  return Object.entries(properties).filter(
+    ([key, list]) => (key === 'column.exclude.list' || isMaskRule(key)) && list.trim() !== '',
+  )
+}
+
 /**
  * Keeps masked and excluded columns out of the topics when a rule misses them. Rules match names, so a rename would
  * expose a column. The columns of each protected table are therefore recorded, and compared with each new version.
  */
 export class ProtectedColumns {
   readonly records: TableRecords<SeenColumns>
-  /** The patterns of each setting that hides columns. */
-  private readonly rules: readonly (readonly [key: string, list: string])[]
+  private readonly rules: ReturnType<typeof hidingRules>
   private readonly isHidden: Pattern
   private readonly isIncluded: Pattern
   private readonly isOptional: boolean
 
   constructor(config: EventConfig, properties: Properties) {
     this.records = new TableRecords(config['topic.prefix'], PROTECTED)
-    this.rules = Object.entries(properties).filter(
-      ([key, list]) => (key === 'column.exclude.list' || isMaskRule(key)) && list.trim() !== '',
-    )
+    this.rules = hidingRules(properties)
     this.isHidden = compilePattern(this.rules.map(([, list]) => list))
     const included = config['column.include.list']
     this.isIncluded = included.length === 0 ? () => true : compilePattern(included)

@@ -1,5 +1,5 @@
 import { VERSION } from '@millrace/base'
-import { capturedNames, eventProblems, hasEventKey, compilePattern, offsetsAfterReset, TableStates } from '@millrace/cdc'
+import { capturedNames, eventProblems, hasEventKey, compilePattern, hidingRules, offsetsAfterReset, TableStates } from '@millrace/cdc'
 import { type ConfigContext, type ConfigProblem, problemsOf, type SourceConnector } from '@millrace/connect'
 import { parsePosition } from './binlog/position.ts'
 import type { ConnectorName } from './changes/source-info.ts'
@@ -58,6 +58,13 @@ async function validate(config: MySqlConfig, { properties }: ConfigContext): Pro
     ...PATTERNS.flatMap((key) => problemsOf(key, () => compilePattern(config[key]))),
     ...problemsOf('database.ssl.truststore', () => sslOptions(config)),
   ]
+  const hidesColumns = hidingRules(properties).length > 0 || config['column.include.list'].length > 0
+  if (config['include.query'] && hidesColumns && !config['column.rules.optional'])
+    problems.push({
+      key: 'include.query',
+      message:
+        'The statements would show masked and excluded columns in clear text. Remove include.query, or set column.rules.optional=true if those values are not sensitive.',
+    })
   if (problems.length > 0) return problems
   try {
     await using database = await Database.connect(config, properties)
