@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { withCluster, withConfirmation } from './options.ts'
+import { collect, withCluster, withConfirmation } from './options.ts'
 
 export function addMigrate(program: Command): void {
   const migrate = program
@@ -28,6 +28,8 @@ export function addMigrate(program: Command): void {
     .description('cut over: make the copies writable, provided they have caught up (default: all)')
     .option('--source-is-lost', 'promote without contacting the source, and report possible data loss')
     .option('--ignore-acl-errors', 'promote even if ACLs or quotas cannot be copied')
+    .option('--accept-differences <topic>', 'do not compare this copy with its source; may be repeated', collect)
+    .option('--ignore-group <group>', "do not copy this share group's start offsets; may be repeated", collect)
     .option('--http <host:port,...>', 'HTTP endpoints of the nodes (default: those that the brokers report)')
     .action(async (topics, options) => (await load()).promoteTopics(topics, options))
   withSource(migrate.command('back [topics...]'))

@@ -126,7 +126,7 @@ export function pointTo(deployment: Deployment, user: string, { site, registryUr
   )
 }
 
-/** Sets up the share group by hand, because a migration copies neither its settings nor its progress. */
+/** Sets up the share group by hand, because a migration does not copy its settings, nor a failover its progress. */
 export async function prepareQueue(site: Site, position: '--to-earliest' | '--to-latest'): Promise<void> {
   const group = 'emails'
   await site.run('share-groups', 'millrace group reset-offsets thumbnails', {

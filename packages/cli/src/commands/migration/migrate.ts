@@ -3,16 +3,15 @@ import type { Client } from '@millrace/client'
 import {
   type CopyEnds,
   type CopyState,
+  cutOver,
   groupProgress,
   migrationState,
   failBack,
   type MovedTopic,
   planMove,
-  promote,
   promoteWithoutSource,
   schedulerCommand,
   settledEnds,
-  findShareGroups,
   startMove,
   verifyMove,
 } from '@millrace/migration'
@@ -32,6 +31,8 @@ interface PromoteOptions extends MigrateOptions, ConfirmOptions {
   readonly http?: string
   readonly dryRun?: boolean
   readonly ignoreAclErrors?: boolean
+  readonly acceptDifferences?: readonly string[]
+  readonly ignoreGroup?: readonly string[]
   readonly sourceIsLost?: boolean
 }
 
@@ -109,11 +110,15 @@ export async function promoteTopics(names: readonly string[], options: PromoteOp
   await withClusters(options, async (source, target) => {
     const topics = await matchMirrorTopics(target, names)
     const isDryRun = options.dryRun === true
-    const done = await promote(source, target, {
+    const done = await withProgress(`Checking ${pluralize(topics.length, 'topic')}`, (onRecords) =>
+      cutOver(source, target, {
       topics: topics.map(({ name }) => name),
       isDryRun,
       ignoresAclErrors: options.ignoreAclErrors === true,
-    })
+      acceptedTopics: options.acceptDifferences ?? [],
+      ignoredGroups: options.ignoreGroup ?? [],
+      onRecords,
+    }))
     const { problems, promoted, groups, note: left } = done
     if (options.json === true) printJson(done)
     else if (problems.length > 0) printProblems('Not promoted', problems)
@@ -144,11 +149,6 @@ async function warnOfGroups(source: Client, target: Client, topics: readonly Mov
       note(`Group ${group} lost its offsets here when a copy was recreated, so it will reprocess some records.`)
     else if (state === 'set back at the source')
       note(`Group ${group} was set back at the source, so here it would skip records. Reset its offsets here too.`)
-  const names = topics.map((topic) => topic.source)
-  for (const group of await findShareGroups(source, names).catch(() => []))
-    note(
-      `The progress of share group ${group} is not copied. Set its start offsets here: millrace group reset-offsets --share`,
-    )
 }
 
 /** The records that are lost when a mirror topic is promoted while its source is unavailable. */

@@ -214,8 +214,7 @@ function mirrorReaders(mirrors: MirrorIds, { group, here, offsets }: GroupOffset
 }
 
 /**
- * Returns the share groups that read any of these topics. A group whose offsets cannot be read is included too. The
- * progress of share groups is never copied.
+ * Returns the share groups that read any of these topics. A group whose offsets cannot be read is included too.
  */
 export async function findShareGroups({ admin }: Client, topics: readonly string[]): Promise<readonly string[]> {
   const names = new Set(topics)

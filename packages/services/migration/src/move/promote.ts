@@ -37,6 +37,8 @@ export interface PromoteOptions {
   readonly quietMs?: number
   /** Replaces the default timer. */
   readonly sleep?: Sleep
+  /** Runs once the mirrors have caught up and nothing else blocks them. Returns what still blocks the promotion. */
+  readonly prepare?: (move: Move) => Promise<readonly string[]>
 }
 
 export interface Promotion {
@@ -99,6 +101,7 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
     ...(await findBlockers(move, first, wait)),
     ...(await unlistedGroups(source, 'at the source')),
   ]
+  if (problems.length === 0 && options.prepare !== undefined) problems.push(...(await options.prepare(move)))
   const skipped = joinNotes(await skippedGroupsNote(source), schedulers.note)
   if (problems.length > 0 || isDryRun) {
     const { blocking, note } = classifyProblems(await checkAccess(clusters), ignoresAclErrors)
@@ -190,7 +193,7 @@ async function abortCopiedTransactions({ admin }: Client, topics: readonly Moved
 
 /**
  * Selects the topics to promote, with their related topics. These include the retry topics of the groups that read
- * them. The groups are looked up at the source if it is available, because share groups are not copied to the target.
+ * them. The groups are looked up at the source if it is available, because share groups reach the target only later.
  */
 async function selectTopics(target: Client, names: readonly string[], source?: Client): Promise<readonly MovedTopic[]> {
   const all = await movedTopics(target)
@@ -219,7 +222,7 @@ async function markPromoted(
   }
 }
 
-interface Move {
+export interface Move {
   readonly source: Client
   readonly target: Client
   readonly topics: readonly MovedTopic[]

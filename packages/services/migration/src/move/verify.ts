@@ -29,11 +29,15 @@ export interface VerifyResult extends TopicPartition {
 export interface VerifyOptions {
   /** Called with the number of records each time some are compared. */
   readonly onRecords?: (records: number) => void
+  /** Compares only this many offsets at the end of each partition. Not for compacted topics. */
+  readonly lastOffsets?: number
   /** Replaces the default timer. */
   readonly sleep?: Sleep
 }
 
 const CONCURRENCY = 4
+/** The concurrency with `lastOffsets`, where round trips take most of the time. */
+const END_CONCURRENCY = 100
 /** How many times to poll for a mirror to reach its source's end offset, in case the topic is being written to. */
 const MAX_POLLS = 20
 const POLL_MS = 250
@@ -46,17 +50,18 @@ const POLL_MS = 250
 export async function* verifyMove(
   { source, target }: { readonly source: Client; readonly target: Client },
   topics: readonly MovedTopic[],
-  { onRecords = () => undefined, sleep }: VerifyOptions = {},
+  { onRecords = () => undefined, lastOffsets = Infinity, sleep }: VerifyOptions = {},
 ): AsyncGenerator<VerifyResult, void, undefined> {
   using readers = new PartitionReaders(source, target, sleep)
   const { ends, orphans } = await readEnds(source, target, topics)
   for (const [topic, problem] of orphans) yield* partitionsOf([topic]).map((moved) => notCompared(moved, problem))
   const topicPartitions = ends.filter(({ isOnlyHere }) => !isOnlyHere)
-  for (let from = 0; from < topicPartitions.length; from += CONCURRENCY)
+  const concurrency = lastOffsets === Infinity ? CONCURRENCY : END_CONCURRENCY
+  for (let from = 0; from < topicPartitions.length; from += concurrency)
     yield* await Promise.all(
-      topicPartitions.slice(from, from + CONCURRENCY).map(async (moved) => {
+      topicPartitions.slice(from, from + concurrency).map(async (moved) => {
         if (moved.partition >= moved.topic.partitions) return notCompared(moved, 'only the source has this partition')
-        const comparison = new Comparison({ source, target, readers, moved, onRecords })
+        const comparison = new Comparison({ source, target, readers, moved, onRecords, lastOffsets })
         return comparison.run().catch(({ message }: Error) => notCompared(moved, message))
       }),
     )
@@ -71,6 +76,7 @@ interface ComparisonDeps {
   readonly target: Client
   readonly readers: PartitionReaders
   readonly moved: MovedPartition
+  readonly lastOffsets: number
   readonly onRecords: (records: number) => void
 }
 
@@ -112,7 +118,7 @@ class Comparison {
     // Read the source's offsets after the mirror's. The mirror only follows the source, so in this order a correct
     // mirror can never appear to be ahead.
     const theirs = await source.admin.offsets(topic.source, partition)
-    this.start = theirs.earliest
+    this.start = Math.max(theirs.earliest, this.end - this.deps.lastOffsets)
     if (own.latest < this.end) return `${this.end - own.latest} records are missing at the end`
     if (own.earliest > this.start) return `${own.earliest - this.start} records are missing at the beginning`
     const copied = topic.isPromoted ? Math.min(own.latest, topic.promotedAt[partition] ?? 0) : own.latest

@@ -189,8 +189,8 @@ function checkGroups({ groups, configuredGroups }: Compared): readonly PlanNote[
       idsOf((type) => type !== '' && !GROUPS_WITH_OFFSETS.includes(type)),
       (list) =>
         attentionNote(
-          `The progress of these share groups is not copied: ${list}.`,
-          'Let them finish their records at the source. Then set their start offsets here: millrace group reset-offsets GROUP --share --topic TOPIC --to-offset OFFSET.',
+          `The progress of these share groups is not copied before the promotion: ${list}.`,
+          'Stop them at the source before the promotion, and start them here after it.',
         ),
     ),
     ...noteForNames(

@@ -1,0 +1,64 @@
+import { expect, test } from 'vitest'
+import { cutOver } from '../src/index.ts'
+import { ORDERS, replacing, Sites } from './sites.ts'
+
+const AT_ONCE = { topics: [], quietMs: 0 }
+const PROMOTED = { problems: [], promoted: ['orders'] }
+
+// `z=0` stands in for a tombstone that the source has removed.
+test.for([
+  ['delete', ['a=1', 'b=new', 'c=3'], ['a=1', 'b=lost', 'c=3'], 'the records at offset 1 are not the same'],
+  ['compact', ['z=0', 'z=0', 'z=1'], ['a=1', 'z=0', 'z=1'], 'the last value of key "a" is not the same'],
+] as const)('a mirror with the policy %s that differs before its end is promoted only on request', async (given) => {
+  const [policy, theirs, ours, difference] = given
+  await using sites = await Sites.create({ 'cleanup.policy': policy })
+  await sites.write('source', ...theirs)
+  await sites.write('target', ...ours)
+  await sites.link('copied')
+  for (const isDryRun of [true, false])
+    expect(await cutOver(sites.source, sites.target, { ...AT_ONCE, isDryRun })).toMatchObject({
+      problems: [expect.stringMatching(`^orders-0: ${difference}.*--accept-differences orders$`)],
+      promoted: [],
+    })
+  expect(await cutOver(sites.source, sites.target, { ...AT_ONCE, acceptedTopics: ['orders'] })).toMatchObject(PROMOTED)
+})
+
+test('a compacted mirror that still has replaced values is promoted', async () => {
+  await using sites = await Sites.create({ 'cleanup.policy': 'compact' })
+  await sites.write('source', 'z=0', 'a=2', 'z=1')
+  await sites.write('target', 'a=1', 'a=2', 'z=1')
+  await sites.link('copied')
+  expect(await cutOver(sites.source, sites.target, AT_ONCE)).toMatchObject(PROMOTED)
+})
+
+test('share groups resume at their start offsets of the source, unless they are further here', async () => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1', 'b=2', 'c=3')
+  await sites.link('copied')
+  const [there, here] = [sites.source.admin.shareGroups, sites.target.admin.shareGroups]
+  const groups = ['new', 'behind', 'further', 'ignored']
+  for (const group of groups) await there.alterOffsets(group, [{ ...ORDERS, offset: 2 }])
+  await here.alterOffsets('behind', [{ ...ORDERS, offset: 1 }])
+  await here.alterOffsets('further', [{ ...ORDERS, offset: 3 }])
+  const starts = async () => (await here.offsetsOfAll(groups)).map(([start]) => start?.offset)
+  await cutOver(sites.source, sites.target, { ...AT_ONCE, isDryRun: true })
+  expect(await starts()).toEqual([undefined, 1, 3, undefined])
+  expect(await cutOver(sites.source, sites.target, { ...AT_ONCE, ignoredGroups: ['ignored'] })).toMatchObject(PROMOTED)
+  expect(await starts()).toEqual([2, 2, 3, undefined])
+})
+
+test('a share group with members at the source blocks the promotion until it has finished its records', async () => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1')
+  await sites.link('copied')
+  const { groups, shareGroups } = sites.source.admin
+  const source = replacing(sites.source, {
+    list: async (options) => (await groups.list(options)).map((listing) => ({ ...listing, state: 'Stable' })),
+  })
+  await shareGroups.alterOffsets('jobs', [{ ...ORDERS, offset: 0 }])
+  expect((await cutOver(source, sites.target, AT_ONCE)).problems).toEqual([
+    expect.stringMatching(/^share group jobs: it has members and unfinished records.*--ignore-group jobs$/),
+  ])
+  await shareGroups.alterOffsets('jobs', [{ ...ORDERS, offset: 1 }])
+  expect(await cutOver(source, sites.target, AT_ONCE)).toMatchObject(PROMOTED)
+})
