@@ -14,7 +14,10 @@ function interceptWaits(intervalMs: number): (() => void)[] {
   const { setTimeout: sleep } = timers
   const spy = vi.spyOn(timers, 'setTimeout').mockImplementation((ms, value, options) => {
     const sleeping = sleep(ms, value, options)
-    return ms === intervalMs ? Promise.race([sleeping, new Promise<void>((end) => waits.push(end))]) : sleeping
+    if (ms !== intervalMs) return sleeping
+    const { promise, resolve } = Promise.withResolvers<void>()
+    waits.push(resolve)
+    return Promise.race([sleeping, promise]).finally(() => waits.includes(resolve) && waits.splice(waits.indexOf(resolve), 1))
   })
   syncBuiltinESMExports()
   onTestFinished(() => {
@@ -24,12 +27,15 @@ function interceptWaits(intervalMs: number): (() => void)[] {
   return waits
 }
 
+const STOPPED_GROUP = { groupId: 'connect-list', state: 'Empty' }
+
 it.each([
-  [10_080, VISIT_INTERVAL_MS],
-  [33, 660_000],
+  ['pause', 10_080, VISIT_INTERVAL_MS],
+  ['pause', 33, 660_000],
+  ['stop', 10_080, VISIT_INTERVAL_MS],
 ])(
-  'a sink that is paused for longer than offsets.retention.minutes=%i resumes where it was',
-  async (minutes, intervalMs) => {
+  'after a %s for longer than offsets.retention.minutes=%i, a sink resumes where it was',
+  async (order, minutes, intervalMs) => {
     const waits = interceptWaits(intervalMs)
     const offsets: number[] = []
     const sink: SinkConnector = {
@@ -52,7 +58,8 @@ it.each([
     await create(worker, 'list', { 'connector.class': 'list', topics: 'orders' })
     await producer.send({ topic: 'orders', value: null })
     await expect.poll(() => offsets).toEqual([0])
-    await ask(worker, 'PUT', '/connectors/list/pause')
+    await ask(worker, 'PUT', `/connectors/list/${order}`)
+    await expect.poll(() => cluster.client.admin.groups.list()).toContainEqual(expect.objectContaining(STOPPED_GROUP))
     await expect.poll(() => waits).toHaveLength(1)
     await producer.send({ topic: 'orders', value: null })
     for (let visits = 0; visits < 2; visits++) {

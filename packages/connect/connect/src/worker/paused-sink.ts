@@ -2,7 +2,7 @@ import type { Logger } from '@millrace/base'
 import type { Properties } from '../connector.ts'
 import { pause } from '../pause.ts'
 import { sinkSubscription } from './sink-run.ts'
-import type { TaskResources } from './task-context.ts'
+import type { TaskResources, WorkerServices } from './task-context.ts'
 
 export const VISIT_INTERVAL_MS = 3_600_000
 const VISITS_PER_RETENTION = 3
@@ -11,11 +11,11 @@ const JOIN_TIMEOUT_MS = 60_000
 export interface PausedSinkDeps {
   readonly connector: string
   readonly log: Logger
-  readonly resources: TaskResources
+  readonly resources: WorkerServices & Pick<TaskResources, 'client'>
 }
 
 /**
- * Keeps a paused sink's offsets from expiring, until the signal is aborted. Does nothing for a source, and never
+ * Keeps a paused or stopped sink's offsets from expiring, until the signal is aborted. Does nothing for a source, and never
  * rejects.
  *
  * A paused sink leaves its consumer group, so that operators can reset its offsets. Apache Kafka expires offsets once
@@ -28,7 +28,7 @@ export async function keepSinkOffsets(deps: PausedSinkDeps, stored: Properties, 
     await pause(intervalMs, { signal, ref: false })
     if (signal.aborted) return
     await visitGroup(deps, stored, signal).catch((error: unknown) =>
-      deps.log.warn({ error }, 'cannot renew the offsets of the paused connector, which expire if this error lasts'),
+      deps.log.warn({ error }, 'cannot renew the offsets of the connector, which expire if this error lasts'),
     )
   }
 }

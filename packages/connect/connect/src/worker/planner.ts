@@ -1,5 +1,5 @@
 import type { Logger } from '@millrace/base'
-import { isAccessError } from '@millrace/client'
+import { type Client, isAccessError } from '@millrace/client'
 import type { Connector, Properties } from '../connector.ts'
 import { DENIED_BACKOFF_MAX_MS, type WorkerDenials } from '../denials.ts'
 import { COMMON_KEYS, keysWithoutEffect } from '../settings/common-keys.ts'
@@ -9,10 +9,12 @@ import type { ConfigStore, StoredConnector } from '../state/config-store.ts'
 import type { Status, StatusStore } from '../state/status-store.ts'
 import { backoffAfter } from '../tasks/retry.ts'
 import { connectorClassName } from '../plugins.ts'
+import { keepSinkOffsets } from './paused-sink.ts'
 import type { WorkerServices } from './task-context.ts'
 import { formatTrace } from './task-runner.ts'
 
 export interface PlannerDeps extends WorkerServices {
+  readonly client: Client
   readonly configs: ConfigStore
   readonly statuses: StatusStore
   readonly log: Logger
@@ -29,6 +31,8 @@ interface Plan {
   isOutdated: boolean
   failures: number
   retry: NodeJS.Timeout | null
+  /** Ends the renewal of a stopped sink's offsets. */
+  renewal?: AbortController
 }
 
 const MAX_RETRY_BACKOFF_MS = 60_000
@@ -79,6 +83,7 @@ export class Planner {
   /** Computes and stores one connector's task configurations. Never rejects. */
   private async plan(name: string, plan: Plan, signal: AbortSignal): Promise<void> {
     const stored = this.deps.configs.get(name)
+    plan.renewal?.abort()
     try {
       if (stored === null) {
         this.plans.delete(name)
@@ -86,6 +91,9 @@ export class Planner {
       }
       let warnings: readonly string[] = []
       if (stored.target === 'STOPPED') {
+        plan.renewal = new AbortController()
+        const deps = { connector: name, log: this.deps.log.child({ connector: name }), resources: this.deps }
+        void keepSinkOffsets(deps, stored.config, AbortSignal.any([signal, plan.renewal.signal]))
         if (stored.tasks.length > 0 && (await this.isCurrent(stored, signal)))
           await this.deps.configs.putTasks(name, [])
       } else {
