@@ -108,6 +108,12 @@ export class TableEvents {
     return this.deletion(key, { ...change, operation: 'd', before, after: null })
   }
 
+  /** Replaces the new row of a record that has not been returned yet. Has no effect on a delete. */
+  replaceRow({ value: { value } }: SourceRecord, after: Row): void {
+    const event = value as { after: Row | null } | null
+    if (event?.after) event.after = this.buildRow(after)
+  }
+
   /** Returns the reporter for a column's inexact values, if the column appears in the records of a task. */
   lossReporter(column: string): ReportLoss | undefined {
     return this.columns.has(column) ? lossReporter(this.settings.properties, `${this.name}.${column}`) : undefined

@@ -103,7 +103,11 @@ it.skipIf(!HAS_SERVERS)(
     ALTER TABLE short ALTER body SET STORAGE EXTERNAL;
     ALTER TABLE whole ALTER body SET STORAGE EXTERNAL`)
     const { sql, read } = database
-    await using run = await read({ 'replica.identity.autoset.values': 'public.whole:FULL' })
+    const marker = '__debezium_unavailable_value'
+    await using run = await read({
+      'replica.identity.autoset.values': 'public.whole:FULL',
+      'unavailable.value.placeholder': marker,
+    })
     await streaming(run)
     const body = 'x'.repeat(20_000)
     for (const table of ['short', 'whole']) {
@@ -114,7 +118,6 @@ it.skipIf(!HAS_SERVERS)(
     }
     const records = await run.take(14)
     const rows = records.map(({ value }) => value.value as { before: unknown; after: unknown } | null)
-    const marker = '__debezium_unavailable_value'
     expect(rows.slice(0, 7)).toMatchObject([
       { before: null, after: { id: 1, name: 'a', body } },
       { before: null, after: { id: 1, name: 'b', body: marker } },

@@ -84,7 +84,7 @@ export const CONFIG = {
   'unavailable.value.placeholder': {
     type: 'STRING',
     default: '__debezium_unavailable_value',
-    doc: 'The placeholder for an unchanged TOAST value, which the WAL omits. REPLICA IDENTITY FULL avoids it.',
+    doc: 'The placeholder for an unchanged TOAST value, which the WAL omits. Unless this is set, the connector selects the value if it can.',
   },
   'message.prefix.include.list': {
     type: 'LIST',

@@ -57,7 +57,7 @@ const ONLY_BINARY_LOG: Readonly<Record<string, Capture['settings']>> = {
 
 /** The defaults of Debezium that change values, and that Millrace has only on request. */
 const DEBEZIUM_DEFAULTS = {
-  postgres: { 'interval.handling.mode': 'numeric' },
+  postgres: { 'interval.handling.mode': 'numeric', 'unavailable.value.placeholder': '__debezium_unavailable_value' },
   binlog: { 'bigint.unsigned.handling.mode': 'long', 'enable.time.adjuster': 'true' },
 }
 

@@ -27,6 +27,7 @@ import { LogicalMessages } from './logical-messages.ts'
 import { type Horizon, toOffset, type Position } from '../replication/position.ts'
 import { readRowChange, type RowChange } from './row-change.ts'
 import { type CommitInfo, toCommitInfo, SourceInfo } from './source-info.ts'
+import type { ToastValues } from './toast-values.ts'
 
 export interface ReaderDeps extends LoggedTablesDeps {
   readonly partition: SourceMap
@@ -36,6 +37,8 @@ export interface ReaderDeps extends LoggedTablesDeps {
   readonly log: Logger
   /** The chunk of the current repair. */
   readonly repair: IncrementalSnapshot
+  /** Null if the configuration asks for placeholders. */
+  readonly toast: ToastValues | null
 }
 
 /**
@@ -132,13 +135,15 @@ export class ChangeReader {
   async read(chunks: readonly Chunk[]): Promise<readonly SourceItem[]> {
     if (this.failure !== null) return []
     const { waiting } = this
+    const { toast } = this.deps
     waiting.push(...chunks)
     try {
-      while (waiting.length > 0 && !this.isHalted) await this.readAll(waiting.shift() as Chunk)
+      while (waiting.length > 0 && !this.isHalted && toast?.isFull !== true) await this.readAll(waiting.shift() as Chunk)
     } catch (error) {
       this.failure = { error }
       this.release()
     }
+    await toast?.complete()
     const { items } = this
     this.items = []
     return items
@@ -196,7 +201,8 @@ export class ChangeReader {
         const lsn = readLsn(reader)
         const kind = String.fromCharCode(reader.uint8())
         this.isHalted = kind === 'B' && Number(bytes.readBigUInt64BE(reader.at)) >= this.limit
-        if (this.isHalted) return void this.waiting.unshift({ bytes, start: from, ends: ends.slice(ends.indexOf(end)) })
+        if (this.isHalted || this.deps.toast?.isFull === true)
+          return void this.waiting.unshift({ bytes, start: from, ends: ends.slice(ends.indexOf(end)) })
         if (kind === 'R') await this.describeTable()
         else if ((kind === 'I' || kind === 'D') && bytes.readUInt32BE(reader.at) === this.tables.signals)
           await this.signal(kind, lsn)
@@ -346,11 +352,13 @@ export class ChangeReader {
     const { commitInfo, position } = this
     if (commitInfo === null) return
     const { path, events, rows, deferrableKey } = table
-    const { operation, before, after, oldKey = null } = change
+    const { operation, before, after, oldKey = null, incompleteKey: key } = change
     const source = this.info.at(commitInfo, { path, committed: position.committed, lsn, snapshot: 'false' })
     this.add(lsn, (offsets) => {
       const whole = { operation, before, after, oldKey, source, ...offsets }
       const records = deferrableKey === null ? events.records(whole) : this.tables.deferred.records(table, whole)
+      const [record, { transaction }] = [records.at(-1), commitInfo]
+      if (key && after && record && transaction !== null) this.deps.toast?.add({ table, transaction, key, after, record })
       const unavailableIn = rows.unavailableIn.bind(rows)
       const changed = { before, after, unavailableIn, isSkipped: records.length === 0 }
       this.snapshot.change(path, operation, changed)

@@ -46,6 +46,7 @@ export type Arrival = 'streamed' | 'ignored' | 'read' | 'reported'
 export const NEWLY_PUBLISHED = 'the table is newly published or included, or its row filter or column list changed'
 
 export interface CapturedTable extends RowReaders {
+  readonly id: number
   readonly path: readonly [string, string]
   readonly events: TableEvents
   readonly labels: EnumLabels
@@ -224,8 +225,9 @@ export class LoggedTables {
       table.key.length > 0 &&
       table.key.every((name) => own.keyColumns.some((column) => column.name === name))
     const names = table.columns.map(({ name }) => name)
-    const deferrableKey = hasDeferrableKey ? textReader(names, table.key) : null
-    return { path: logged.path, events: own, rows, deferrableKey, labels: new EnumLabels(table.columns) }
+    const key = table.key.length > 0 ? textReader(names, table.key) : null
+    const deferrableKey = hasDeferrableKey ? key : null
+    return { id: logged.id, path: logged.path, events: own, rows, key, deferrableKey, labels: new EnumLabels(table.columns) }
   }
 
   private earlierKey(id: number, transaction: number | null): EarlierKey | undefined {

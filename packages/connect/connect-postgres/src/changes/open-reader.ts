@@ -10,6 +10,7 @@ import { isRepublished, originOf } from '../tables/current-tables.ts'
 import { publishedTables } from '../tables/published-tables.ts'
 import { tableFilter, wantsRows } from '../tables/table-filter.ts'
 import { ChangeReader } from './change-reader.ts'
+import { ToastValues } from './toast-values.ts'
 
 interface ReaderOptions {
   readonly position: Position
@@ -51,6 +52,7 @@ export function openReader(
     readsIncluded,
     log: context.log,
     repair: repairs.snapshot,
+    toast: 'unavailable.value.placeholder' in context.properties ? null : new ToastValues(sql, context.log),
     async describe(table, transaction, earlier) {
       if (transaction !== null) await untilVisible(sql, transaction, table.id)
       return readableTable(sql, { config, events }, table, earlier)

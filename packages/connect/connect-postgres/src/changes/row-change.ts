@@ -9,11 +9,15 @@ export interface RowChange {
   readonly after: Row | null
   /** The key of `before`, in the database's text format. Set only for tables with a deferrable key. */
   readonly oldKey?: Row | null
+  /** The key of `after`, in the database's text format. Set only if that row lacks a TOAST value. */
+  readonly incompleteKey?: Row | null
 }
 
 export interface RowReaders {
   readonly rows: RowReader
-  /** Reads the key columns as text. Null unless the key is deferrable. */
+  /** Reads the key columns as text. Null for a table without a key. */
+  readonly key: RowReader | null
+  /** The same as `key` if the key is deferrable, and otherwise null. */
   readonly deferrableKey: RowReader | null
 }
 
@@ -26,5 +30,8 @@ export function readRowChange(reader: ByteReader, kind: 'I' | 'U' | 'D', table: 
   reader.move(bytes, at)
   const before = kind === 'I' ? null : readOldRow(reader, table.rows)
   const after = kind === 'D' ? null : readNewRow(reader, table.rows, before)
-  return { operation: OPERATIONS[kind], before, after, oldKey }
+  const change = { operation: OPERATIONS[kind], before, after, oldKey }
+  if (after === null || !table.rows.hasPlaceholder || table.key === null) return change
+  reader.move(bytes, at)
+  return { ...change, incompleteKey: readNewRow(reader, table.key, kind === 'I' ? null : readOldRow(reader, table.key)) }
 }

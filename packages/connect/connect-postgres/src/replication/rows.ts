@@ -21,6 +21,8 @@ const CAPITAL_N = 0x4e
 
 /** Decodes rows of one table version, from the WAL stream and from COPY. Columns that are not captured are skipped. */
 export class RowReader {
+  /** Whether the last row from the stream lacks a TOAST value. */
+  hasPlaceholder = false
   private readonly table: string
   private readonly columns: readonly (RowColumn | null)[]
 
@@ -42,6 +44,7 @@ export class RowReader {
   /** Decodes a row from the stream. Unchanged TOAST values are taken from the old row. */
   readTuple(reader: ByteReader, old: Row | null): Row {
     const row: Record<string, unknown> = {}
+    this.hasPlaceholder = false
     const count = reader.int16()
     for (let at = 0; at < count; at++) {
       const column = this.columns[at] ?? null
@@ -64,6 +67,12 @@ export class RowReader {
     return this.columns.flatMap((column) =>
       column?.unavailable !== undefined && row[column.name] === column.unavailable ? [column.name] : [],
     )
+  }
+
+  /** Converts a value of a captured column from the database's text format. */
+  readText(name: string, text: string): unknown {
+    const bytes = Buffer.from(text)
+    return readValue(this.columns.find((column) => column?.name === name) as RowColumn, bytes, 0, bytes.length)
   }
 
   /**
@@ -95,6 +104,7 @@ export class RowReader {
   }
 
   private unavailable({ name, unavailable }: RowColumn): unknown {
+    this.hasPlaceholder = true
     if (unavailable !== undefined) return unavailable
     throw new Error(
       `An update of ${this.table} left ${name} unchanged, and the WAL omits its TOAST value. Run ALTER TABLE ${this.table} REPLICA IDENTITY FULL.`,
