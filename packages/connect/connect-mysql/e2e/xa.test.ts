@@ -104,7 +104,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('an XA transac
     expect(rows).toEqual([0, 1, 2, 3, 4, 0, 0])
   })
 
-  it('is reported if a snapshot without locks has missed it', async ({ skip }) => {
+  it('is repaired if a snapshot without locks has missed it', async ({ skip }) => {
     skip(flavour === 'mariadb', 'MariaDB shows prepared transactions to every user, so the snapshot waits')
     await (await start()).stop()
     await database.empty('uncaptured')
@@ -119,7 +119,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('an XA transac
     await run.commit()
     await missed('COMMIT')
     expect(JSON.stringify(run.offsets)).not.toContain('stale_table')
-    await expect.poll(() => run.reports.statuses[0]).toMatch(/xa\.t may lack changes of XA transactions/)
+    expect(idsOf(await run.take(1))).toEqual([1])
   })
 
   it('is not lost in a failover, or by a release that ignores the XA fields of the offset', async () => {

@@ -8,7 +8,7 @@ import {
 } from '@millrace/cdc'
 import { isReached } from '../binlog/position.ts'
 import { loggedEnd } from '../server/server-state.ts'
-import { seesAllLogged } from '../server/visibility.ts'
+import { preparedTransactions, seesAllLogged } from '../server/visibility.ts'
 import { MySqlChunks } from '../snapshot/chunk-source.ts'
 import type { RowsDeps } from '../snapshot/table-rows.ts'
 import { takesRows } from '../tables/included-tables.ts'
@@ -55,7 +55,8 @@ export class MySqlRepairSource implements RepairSource {
 
   async check(reasons: readonly Reason[]): Promise<void> {
     if (!reasons.includes('prepared') && !reasons.includes('uncommitted')) return
-    const now = new Set((await this.deps.catalog.rows('XA RECOVER')).map((row) => JSON.stringify(row)))
+    // The commit of a missed transaction marks its tables again. Rows that were written early must outlast a repair.
+    const now = new Set(await preparedTransactions(this.deps.catalog, { isRequired: reasons.includes('uncommitted') }))
     const open = this.prepared?.intersection(now) ?? now
     this.prepared = open.size === 0 ? null : open
     if (open.size > 0) throw new Error('end the transactions that XA RECOVER lists')
