@@ -92,7 +92,8 @@ async function changeOffsets(name: string): Promise<void> {
   const shown = (await worker.ask('GET', path)) as { readonly offsets: readonly object[] }
   expect(shown.offsets.length).toBeGreaterThan(0)
   await worker.ask('DELETE', path)
-  expect(await worker.ask('GET', path)).toEqual({ offsets: [] })
+  const types = { partition: { server: name, exact_types: true }, offset: { exact_types: true, was_reset: true } }
+  expect(await worker.ask('GET', path)).toEqual({ offsets: [types] })
 }
 
 describe.each(SERVERS)('$name', ({ name, isThere, start }) => {

@@ -63,10 +63,10 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     return database.source('included', { 'snapshot.mode': mode }, { offsets: first.offsets })
   }
 
-  it('skips changes whose columns are unknown if the status names their table', async () => {
+  it('skips changes whose columns are unknown if their table is to be repaired', async () => {
     await using run = await includeAltered('initial')
     expect(rowsOf(await run.take(1))).toEqual([{ id: 3, n: 3 }])
-    await expect.poll(() => run.reports.statuses[0]).toMatch(/included\.late may lack changes/)
+    expect(rowsOf(await run.take(1))).toEqual([{ id: 2, n: 2 }])
   })
 
   it('fails at changes whose columns are unknown if their table counts as whole', async () => {
@@ -105,7 +105,9 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await using run = await database.source('named', { 'snapshot.mode': 'no_data' })
     await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
     await database.run(...statements, "INSERT INTO named.t VALUES ('Zoë')")
-    expect(rowsOf(await run.take(1))).toEqual([{ a: 'Zoë' }])
+    // A replaced table without a key gets a truncate event.
+    const expected = [...(statements[0]?.startsWith('CREATE') === true ? [null] : []), { a: 'Zoë' }]
+    expect(rowsOf(await run.take(expected.length))).toEqual(expected)
   })
 
   const sequenceNumbers = onlyIf(flavour === 'mariadb', 'only MariaDB has gtid_seq_no')
@@ -124,7 +126,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       return { rows, offsets: run.offsets }
     }
     const first = await session([], 'DELETE FROM reset.t')
-    await database.run("INSERT INTO reset.t VALUES (1, 'new')", 'RESET MASTER', 'CREATE TABLE reset.other (id int)')
+    await database.run("INSERT INTO reset.t VALUES (1, 'new')", 'RESET MASTER', 'CREATE TABLE reset.other (id int PRIMARY KEY)')
     const labels = "ALTER TABLE reset.t MODIFY a enum('open', 'new', 'paid')"
     const second = await session(first.offsets, labels, "INSERT INTO reset.t VALUES (2, 'new')")
     await database.run('SET gtid_seq_no = 100000', "INSERT INTO reset.t VALUES (3, 'new')")
