@@ -60,6 +60,7 @@ export class ChangeEvents {
   /** Whether settings without a value stand for exact types. Topics from before version 0.5 keep their types. */
   hasExactTypes = true
   private typesOffset: SourcePosition | null = null
+  private wasReset = false
   private readonly options: EventOptions
   private readonly settings: EventSettings
   private readonly heartbeats: Heartbeats
@@ -103,11 +104,11 @@ export class ChangeEvents {
     const tables = (await listNames('table', Number.MAX_SAFE_INTEGER)).map(splitName).filter(includes)
     const server = config['topic.prefix']
     const own = offsets.filter(({ sourcePartition }) => sourcePartition['server'] === server)
-    const wasReset = own.some(({ sourceOffset }) => WAS_RESET in sourceOffset)
+    this.wasReset = own.some(({ sourceOffset }) => WAS_RESET in sourceOffset)
     this.hasExactTypes = hasExactTypes(own)
-    this.typesOffset = own.length === 0 || wasReset ? typesOffset(own, { server }) : null
+    this.typesOffset = own.length === 0 || this.wasReset ? typesOffset(own, { server }) : null
     // A snapshot does not remove the rows that were deleted between the former position and its own.
-    if (wasReset) for (const path of tables) if (!this.signals.has(path)) states?.mark(path.join('.'), 'gap')
+    if (this.wasReset) for (const path of tables) if (!this.signals.has(path)) states?.mark(path.join('.'), 'gap')
     for (const path of topics.start(tables))
       if (own.length > 0) states?.mark(path.join('.'), 'unread', 'its topic name was also that of another table')
     await protectedColumns.start(listNames)
@@ -117,10 +118,13 @@ export class ChangeEvents {
   saveWith<Item>(items: readonly Item[]): readonly (Item | SourcePosition | SourceRemoval)[] {
     if (items.length === 0) return items
     const facts = [this.topics, this.protectedColumns].flatMap(({ records }) => records.takeChanges())
-    if (this.typesOffset !== null) facts.unshift(this.typesOffset)
+    // A commit can end after any offset. The types must precede all others, and a reset must outlast its marks.
+    const { typesOffset: types, wasReset } = this
     this.typesOffset = null
-    const rest = facts.length === 0 ? items : [...facts, ...items]
-    return this.options.states?.saveWith(rest) ?? rest
+    if (types !== null && !wasReset) facts.unshift(types)
+    const own = types !== null && wasReset ? [types, ...items] : items
+    const rest = this.options.states?.saveWith(own) ?? own
+    return facts.length === 0 ? rest : [...facts, ...rest]
   }
 
   /**
