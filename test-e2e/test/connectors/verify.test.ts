@@ -312,7 +312,8 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
         ...(isPostgres ? ['ALTER TABLE notes ALTER body SET STORAGE EXTERNAL'] : []),
         "INSERT INTO notes VALUES (1, 1.5, repeat('large ', 2000))",
       )
-      source = await fixture.capture('notes', NO_REPAIRS)
+      const placeholder = { 'unavailable.value.placeholder': '__debezium_unavailable_value' }
+      source = await fixture.capture('notes', { ...NO_REPAIRS, ...(isPostgres && placeholder) })
     })
 
     it('takes an unchanged large value from the previous record, even while a transaction is open', async () => {
