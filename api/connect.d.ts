@@ -11,6 +11,7 @@ export interface ComparedColumn {
 export interface CompareOptions {
   readonly signal: AbortSignal;
   readonly hasNewKey: boolean;
+  readonly ownsAllKeys: boolean;
   readonly onProgress: (count: number) => void;
 }
 
@@ -257,6 +258,7 @@ export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends C
   exactlyOnce?(config: ConfigOf<Keys>): boolean;
   endsTransactions?(config: ConfigOf<Keys>): boolean;
   checkPosition?(position: SourcePosition): void;
+  offsetsAfterReset?(offsets: readonly SourcePosition[]): readonly SourcePosition[];
   verifier?(context: SourceContext<ConfigOf<Keys>>): Promise<SourceVerifier>;
   createTask(): SourceTask<ConfigOf<Keys>>;
 }
@@ -340,7 +342,8 @@ export declare const STRING: Schema;
 
 export interface TableComparison extends AsyncDisposable {
   readonly rows: number;
-  readonly counts: Readonly<Record<'surplus' | 'missing' | 'changed', number>>;
+  readonly counts: Readonly<Record<'surplus' | 'foreign' | 'missing' | 'changed', number>>;
+  readonly isShortened: boolean;
   surplusKeys(): AsyncIterable<readonly Data[]>;
   locators(options: {
     readonly withMissing: boolean;

@@ -106,7 +106,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
     await database.run(...statements, "INSERT INTO named.t VALUES ('Zoë')")
     // A replaced table without a key gets a truncate event.
-    const expected = [...(statements[0]?.startsWith('CREATE') === true ? [null] : []), { a: 'Zoë' }]
+    const expected = [...(statements[0].startsWith('CREATE') ? [null] : []), { a: 'Zoë' }]
     expect(rowsOf(await run.take(expected.length))).toEqual(expected)
   })
 
@@ -126,7 +126,11 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       return { rows, offsets: run.offsets }
     }
     const first = await session([], 'DELETE FROM reset.t')
-    await database.run("INSERT INTO reset.t VALUES (1, 'new')", 'RESET MASTER', 'CREATE TABLE reset.other (id int PRIMARY KEY)')
+    await database.run(
+      "INSERT INTO reset.t VALUES (1, 'new')",
+      'RESET MASTER',
+      'CREATE TABLE reset.other (id int PRIMARY KEY)',
+    )
     const labels = "ALTER TABLE reset.t MODIFY a enum('open', 'new', 'paid')"
     const second = await session(first.offsets, labels, "INSERT INTO reset.t VALUES (2, 'new')")
     await database.run('SET gtid_seq_no = 100000', "INSERT INTO reset.t VALUES (3, 'new')")

@@ -1,5 +1,13 @@
 import { VERSION } from '@millrace/base'
-import { capturedNames, eventProblems, hasEventKey, compilePattern, hidingRules, offsetsAfterReset, TableStates } from '@millrace/cdc'
+import {
+  capturedNames,
+  eventProblems,
+  hasEventKey,
+  compilePattern,
+  hidingRules,
+  offsetsAfterReset,
+  TableStates,
+} from '@millrace/cdc'
 import { type ConfigContext, type ConfigProblem, problemsOf, type SourceConnector } from '@millrace/connect'
 import { parsePosition } from './binlog/position.ts'
 import type { ConnectorName } from './changes/source-info.ts'

@@ -29,9 +29,17 @@ describe.skipIf(!HAS_SERVERS)('in a worker', () => {
 
   /** Captures a table with the keys 1 and 2 into the topic `NAME.public.items`. */
   async function capture(name: string, settings: Readonly<Record<string, string>> = {}): Promise<Database> {
-    const database = await createDatabase(server, 'CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1), (2)')
+    const database = await createDatabase(
+      server,
+      'CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1), (2)',
+    )
     await cluster.client.admin.createTopic({ name: `${name}.public.items`, partitions: 1 })
-    await create(worker, name, { ...database.properties, 'connector.class': 'postgres', 'topic.prefix': name, ...settings })
+    await create(worker, name, {
+      ...database.properties,
+      'connector.class': 'postgres',
+      'topic.prefix': name,
+      ...settings,
+    })
     await expect.poll(() => status(name), WAIT).toContain('reading changes')
     return database
   }
@@ -83,7 +91,8 @@ describe.skipIf(!HAS_SERVERS)('in a worker', () => {
     await using database = await capture('reset')
     await ask(worker, 'PUT', '/connectors/reset/stop')
     await expect.poll(() => ask(worker, 'DELETE', '/connectors/reset/offsets'), WAIT).toMatchObject({ status: 200 })
-    const drop = 'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active AND database = $1'
+    const drop =
+      'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active AND database = $1'
     await expect
       .poll(async () => (await database.sql.query(drop, [database.properties['database.dbname']])).rowCount, WAIT)
       .toBe(1)

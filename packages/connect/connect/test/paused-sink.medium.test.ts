@@ -17,7 +17,9 @@ function interceptWaits(intervalMs: number): (() => void)[] {
     if (ms !== intervalMs) return sleeping
     const { promise, resolve } = Promise.withResolvers<void>()
     waits.push(resolve)
-    return Promise.race([sleeping, promise]).finally(() => waits.includes(resolve) && waits.splice(waits.indexOf(resolve), 1))
+    return Promise.race([sleeping, promise]).finally(
+      () => waits.includes(resolve) && waits.splice(waits.indexOf(resolve), 1),
+    )
   })
   syncBuiltinESMExports()
   onTestFinished(() => {

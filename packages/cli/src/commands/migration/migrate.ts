@@ -112,13 +112,14 @@ export async function promoteTopics(names: readonly string[], options: PromoteOp
     const isDryRun = options.dryRun === true
     const done = await withProgress(`Checking ${pluralize(topics.length, 'topic')}`, (onRecords) =>
       cutOver(source, target, {
-      topics: topics.map(({ name }) => name),
-      isDryRun,
-      ignoresAclErrors: options.ignoreAclErrors === true,
-      acceptedTopics: options.acceptDifferences ?? [],
-      ignoredGroups: options.ignoreGroup ?? [],
-      onRecords,
-    }))
+        topics: topics.map(({ name }) => name),
+        isDryRun,
+        ignoresAclErrors: options.ignoreAclErrors === true,
+        acceptedTopics: options.acceptDifferences ?? [],
+        ignoredGroups: options.ignoreGroup ?? [],
+        onRecords,
+      }),
+    )
     const { problems, promoted, groups, note: left } = done
     if (options.json === true) printJson(done)
     else if (problems.length > 0) printProblems('Not promoted', problems)

@@ -81,7 +81,10 @@ async function awaitCommits(database: Database, context: WaitContext): Promise<v
 }
 
 /** The XA transactions that are prepared. Their rows are in the binlog, but not visible until they are committed. */
-export async function preparedTransactions(database: Database, { isRequired = false } = {}): Promise<readonly string[]> {
+export async function preparedTransactions(
+  database: Database,
+  { isRequired = false } = {},
+): Promise<readonly string[]> {
   const rows = await database.rows<{ readonly data: unknown }>('XA RECOVER').catch((error: unknown) => {
     // MySQL lists XA transactions only for users with the XA_RECOVER_ADMIN privilege.
     if (!['ER_XAER_RMERR', 'ER_SPECIFIC_ACCESS_DENIED_ERROR'].includes(errorCode(error))) throw error

@@ -135,15 +135,14 @@ export class ChangeReader {
   async read(chunks: readonly Chunk[]): Promise<readonly SourceItem[]> {
     if (this.failure !== null) return []
     const { waiting } = this
-    const { toast } = this.deps
     waiting.push(...chunks)
     try {
-      while (waiting.length > 0 && !this.isHalted && toast?.isFull !== true) await this.readAll(waiting.shift() as Chunk)
+      while (waiting.length > 0 && !this.mustReturn) await this.readAll(waiting.shift() as Chunk)
     } catch (error) {
       this.failure = { error }
       this.release()
     }
-    await toast?.complete()
+    await this.deps.toast?.complete()
     const { items } = this
     this.items = []
     return items
@@ -191,6 +190,11 @@ export class ChangeReader {
     ]
   }
 
+  /** Whether `read` leaves the next messages waiting. */
+  private get mustReturn(): boolean {
+    return this.isHalted || this.deps.toast?.isFull === true
+  }
+
   private async readAll({ bytes, start, ends }: Chunk): Promise<void> {
     const { reader } = this
     let from = start
@@ -201,7 +205,7 @@ export class ChangeReader {
         const lsn = readLsn(reader)
         const kind = String.fromCharCode(reader.uint8())
         this.isHalted = kind === 'B' && Number(bytes.readBigUInt64BE(reader.at)) >= this.limit
-        if (this.isHalted || this.deps.toast?.isFull === true)
+        if (this.mustReturn)
           return void this.waiting.unshift({ bytes, start: from, ends: ends.slice(ends.indexOf(end)) })
         if (kind === 'R') await this.describeTable()
         else if ((kind === 'I' || kind === 'D') && bytes.readUInt32BE(reader.at) === this.tables.signals)
@@ -358,7 +362,8 @@ export class ChangeReader {
       const whole = { operation, before, after, oldKey, source, ...offsets }
       const records = deferrableKey === null ? events.records(whole) : this.tables.deferred.records(table, whole)
       const [record, { transaction }] = [records.at(-1), commitInfo]
-      if (key && after && record && transaction !== null) this.deps.toast?.add({ table, transaction, key, after, record })
+      if (key && after && record && transaction !== null)
+        this.deps.toast?.add({ table, transaction, key, after, record })
       const unavailableIn = rows.unavailableIn.bind(rows)
       const changed = { before, after, unavailableIn, isSkipped: records.length === 0 }
       this.snapshot.change(path, operation, changed)

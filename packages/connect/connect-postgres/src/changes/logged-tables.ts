@@ -227,7 +227,15 @@ export class LoggedTables {
     const names = table.columns.map(({ name }) => name)
     const key = table.key.length > 0 ? textReader(names, table.key) : null
     const deferrableKey = hasDeferrableKey ? key : null
-    return { id: logged.id, path: logged.path, events: own, rows, key, deferrableKey, labels: new EnumLabels(table.columns) }
+    return {
+      id: logged.id,
+      path: logged.path,
+      events: own,
+      rows,
+      key,
+      deferrableKey,
+      labels: new EnumLabels(table.columns),
+    }
   }
 
   private earlierKey(id: number, transaction: number | null): EarlierKey | undefined {

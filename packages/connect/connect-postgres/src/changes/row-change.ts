@@ -33,5 +33,8 @@ export function readRowChange(reader: ByteReader, kind: 'I' | 'U' | 'D', table: 
   const change = { operation: OPERATIONS[kind], before, after, oldKey }
   if (after === null || !table.rows.hasPlaceholder || table.key === null) return change
   reader.move(bytes, at)
-  return { ...change, incompleteKey: readNewRow(reader, table.key, kind === 'I' ? null : readOldRow(reader, table.key)) }
+  return {
+    ...change,
+    incompleteKey: readNewRow(reader, table.key, kind === 'I' ? null : readOldRow(reader, table.key)),
+  }
 }

@@ -91,11 +91,17 @@ export class ToastValues {
  * Selects the index of each update with the columns of its row. The row must belong to the logged table, which may have
  * lost its name. Under a row filter, a later version of the row must not be shown.
  */
-function selectSql({ id, path }: CapturedTable, updates: readonly IncompleteUpdate[], columns: readonly string[]): string {
+function selectSql(
+  { id, path }: CapturedTable,
+  updates: readonly IncompleteUpdate[],
+  columns: readonly string[],
+): string {
   const quote = (names: readonly string[], separator: string): string =>
     names.map((name) => escapeIdentifier(name)).join(separator)
   const rows = updates.map(({ key, transaction }, at) => {
-    const same = Object.entries(key).map(([name, value]) => `${escapeIdentifier(name)} = ${escapeLiteral(String(value))}`)
+    const same = Object.entries(key).map(
+      ([name, value]) => `${escapeIdentifier(name)} = ${escapeLiteral(String(value))}`,
+    )
     return `SELECT ${at}, ${quote(columns, ', ')} FROM ${quote(path, '.')} WHERE ${same.join(' AND ')}
       AND tableoid IN (TABLE millrace_parts) AND (xmin::text = '${transaction}' OR NOT EXISTS (TABLE millrace_filters))`
   })

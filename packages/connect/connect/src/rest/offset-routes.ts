@@ -95,7 +95,10 @@ async function alterSource(
   { name, connector }: { readonly name: string; readonly connector: SourceConnector },
   requested?: readonly RequestedOffset[],
 ): Promise<void> {
-  const changes = (requested ?? []).map(({ partition, offset }) => ({ sourcePartition: partition, sourceOffset: offset }))
+  const changes = (requested ?? []).map(({ partition, offset }) => ({
+    sourcePartition: partition,
+    sourceOffset: offset,
+  }))
   for (const { sourcePartition, sourceOffset } of changes)
     try {
       if (sourceOffset !== null) connector.checkPosition?.({ sourcePartition, sourceOffset })

@@ -85,7 +85,9 @@ export class SourceConversion {
 
   private attempt(record: SourceRecord): ProducerRecord | null | Promise<ProducerRecord | null> {
     const { transforms, converters } = this.deps
-    const routed = runStage('TRANSFORMATION', 'transforms', () => transformed(transforms, toConnectRecord(record, this.headers)))
+    const routed = runStage('TRANSFORMATION', 'transforms', () =>
+      transformed(transforms, toConnectRecord(record, this.headers)),
+    )
     if (routed === null) return null
     const changed = withCopyTopic(routed, record)
     const { topic } = changed

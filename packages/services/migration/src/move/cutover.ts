@@ -57,7 +57,11 @@ async function copyShareGroups(move: Move, options: CutoverOptions): Promise<rea
 }
 
 /** Advances a share group to its start offsets at the source. They never move back, so a second call does no harm. */
-async function copyStartOffsets({ source, target, topics }: Move, group: string, options: CutoverOptions): Promise<void> {
+async function copyStartOffsets(
+  { source, target, topics }: Move,
+  group: string,
+  options: CutoverOptions,
+): Promise<void> {
   // Read the members before the offsets, so that the offsets of a group without members are final.
   const [runsThere, runsHere] = await Promise.all([isRunning(source, group), isRunning(target, group)])
   const copies = Map.groupBy(topics, (topic) => topic.source)
@@ -66,7 +70,9 @@ async function copyStartOffsets({ source, target, topics }: Move, group: string,
   )
   if (runsThere && theirs.some(({ lag }) => lag !== 0))
     throw new Error('it has members and unfinished records at the source: stop the members')
-  const own = new Map((await target.admin.shareGroups.offsets(group)).map((start) => [partitionKey(start), start.offset]))
+  const own = new Map(
+    (await target.admin.shareGroups.offsets(group)).map((start) => [partitionKey(start), start.offset]),
+  )
   const behind = theirs.filter((start) => {
     const offset = own.get(partitionKey(start))
     return offset === undefined || (!runsHere && offset < start.offset)
