@@ -61,7 +61,9 @@ export class ToastValues {
       }
   }
 
-  /** Leaves out the updates whose commit still waits for a standby. A query would return the values from before them. */
+  /**
+   * Leaves out the updates whose commit still waits for a standby. A query would return the values from before them.
+   */
   private async visible(updates: readonly IncompleteUpdate[]): Promise<readonly IncompleteUpdate[]> {
     for (let attempt = 1; ; attempt++) {
       const isUnseen = await unseenTransactions(this.sql)

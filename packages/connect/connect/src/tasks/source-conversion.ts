@@ -15,8 +15,8 @@ import { runStage } from './error-handling.ts'
 const DENIED = new WeakMap<object, SourceRecord>()
 
 /**
- * Returns the header that tells a repair which records are the connector's own. It is encoded once, as the other headers
- * are, so that the sinks' header converters can read it.
+ * Returns the header that tells a repair which records are the connector's own. It is encoded once, as the other
+ * headers are, so that the sinks' header converters can read it.
  */
 export async function writerHeader({ converters }: ConversionDeps, writer: string): Promise<WriterHeader> {
   const header = { key: '__connect.writer', schema: STRING, value: writer }

@@ -40,8 +40,8 @@ export interface Sides {
 /** A key whose rows in the topic and the table have not been confirmed equal. */
 export interface Suspect extends Pick<KeyVerdict, 'table' | 'key' | 'place'> {
   /**
-   * Whether only the topic is known to have the row (`foreign` if from another writer), or only the table. Otherwise its
-   * values may differ.
+   * Whether only the topic is known to have the row (`foreign` if from another writer), or only the table. Otherwise
+   * its values may differ.
    */
   readonly kind: 'surplus' | 'foreign' | 'missing' | 'changed'
 }
