@@ -27,6 +27,7 @@ import { LogicalMessages } from './logical-messages.ts'
 import { type Horizon, toOffset, type Position } from '../replication/position.ts'
 import { readRowChange, type RowChange } from './row-change.ts'
 import { type CommitInfo, toCommitInfo, SourceInfo } from './source-info.ts'
+import type { ToastValues } from './toast-values.ts'
 
 export interface ReaderDeps extends LoggedTablesDeps {
   readonly partition: SourceMap
@@ -36,6 +37,8 @@ export interface ReaderDeps extends LoggedTablesDeps {
   readonly log: Logger
   /** The chunk of the current repair. */
   readonly repair: IncrementalSnapshot
+  /** Null if the configuration asks for placeholders. */
+  readonly toast: ToastValues | null
 }
 
 /**
@@ -134,11 +137,12 @@ export class ChangeReader {
     const { waiting } = this
     waiting.push(...chunks)
     try {
-      while (waiting.length > 0 && !this.isHalted) await this.readAll(waiting.shift() as Chunk)
+      while (waiting.length > 0 && !this.mustReturn) await this.readAll(waiting.shift() as Chunk)
     } catch (error) {
       this.failure = { error }
       this.release()
     }
+    await this.deps.toast?.complete()
     const { items } = this
     this.items = []
     return items
@@ -186,6 +190,11 @@ export class ChangeReader {
     ]
   }
 
+  /** Whether `read` leaves the next messages waiting. */
+  private get mustReturn(): boolean {
+    return this.isHalted || this.deps.toast?.isFull === true
+  }
+
   private async readAll({ bytes, start, ends }: Chunk): Promise<void> {
     const { reader } = this
     let from = start
@@ -196,7 +205,8 @@ export class ChangeReader {
         const lsn = readLsn(reader)
         const kind = String.fromCharCode(reader.uint8())
         this.isHalted = kind === 'B' && Number(bytes.readBigUInt64BE(reader.at)) >= this.limit
-        if (this.isHalted) return void this.waiting.unshift({ bytes, start: from, ends: ends.slice(ends.indexOf(end)) })
+        if (this.mustReturn)
+          return void this.waiting.unshift({ bytes, start: from, ends: ends.slice(ends.indexOf(end)) })
         if (kind === 'R') await this.describeTable()
         else if ((kind === 'I' || kind === 'D') && bytes.readUInt32BE(reader.at) === this.tables.signals)
           await this.signal(kind, lsn)
@@ -346,11 +356,14 @@ export class ChangeReader {
     const { commitInfo, position } = this
     if (commitInfo === null) return
     const { path, events, rows, deferrableKey } = table
-    const { operation, before, after, oldKey = null } = change
+    const { operation, before, after, oldKey = null, incompleteKey: key } = change
     const source = this.info.at(commitInfo, { path, committed: position.committed, lsn, snapshot: 'false' })
     this.add(lsn, (offsets) => {
       const whole = { operation, before, after, oldKey, source, ...offsets }
       const records = deferrableKey === null ? events.records(whole) : this.tables.deferred.records(table, whole)
+      const [record, { transaction }] = [records.at(-1), commitInfo]
+      if (key && after && record && transaction !== null)
+        this.deps.toast?.add({ table, transaction, key, after, record })
       const unavailableIn = rows.unavailableIn.bind(rows)
       const changed = { before, after, unavailableIn, isSkipped: records.length === 0 }
       this.snapshot.change(path, operation, changed)
