@@ -5,7 +5,7 @@ import { assertInvariant } from './assert-invariant.ts'
 /** A machine with log directories. */
 export interface MachineDirectories {
   readonly host: string
-  readonly storage: Pick<SimStorage, 'peek'>
+  readonly storage: Pick<SimStorage, 'peek' | 'intact'>
   readonly config: { readonly logDirs: readonly string[] }
 }
 
@@ -20,11 +20,11 @@ export class ClusterIds {
 
   /**
    * Checks that all directories have the same cluster ID. The ID may still change before bootstrap completes, because
-   * the only disk that stores it can be lost.
+   * the only disk that stores it can be lost. A disk with bit rot is left out, because the ID may be what has rotted.
    */
   check(machines: readonly MachineDirectories[], isBootstrapped: boolean): void {
     let first = this.known
-    for (const { host, storage, config } of machines)
+    for (const { host, storage, config } of machines.filter((machine) => machine.storage.intact))
       for (const path of config.logDirs) {
         const id = readClusterId(storage, path)
         if (id === null) continue
