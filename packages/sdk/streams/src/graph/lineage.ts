@@ -75,16 +75,15 @@ export class Lineage {
     return [...reached].filter((node) => node.stores.length > 0 && !isTable(node))
   }
 
-  /**
-   * Whether results depend on the order in which the records of a key are read from a topic. They do not if all records
-   * end in commutative aggregates, or in joins that pair them by their times.
-   */
+  /** Whether results depend on the order in which the records of a key are read from a topic. */
   dependsOnOrder(topic: string): boolean {
-    return this.downstream([topic], ({ stores }) => stores.length === 0).some((node) =>
-      node.stores.length === 0
-        ? node.type === 'write' && !this.repartitions.has(node.topic ?? '')
-        : node.type !== 'join' && node.kinds?.split(', ').every((kind) => COMMUTATIVE.has(kind)) !== true,
-    )
+    return this.feedsOrderedStep(this.downstream([topic], () => false))
+  }
+
+  /** Whether results depend on the order of different keys in a partition, because `keyBy` can make them one key. */
+  dependsOnPartitionOrder(topic: string): boolean {
+    const own = this.downstream([topic], ({ type }) => type !== 'write')
+    return this.feedsOrderedStep(own.filter(({ type, detour }) => type === 'keyBy' && detour === undefined))
   }
 
   /**
@@ -94,6 +93,16 @@ export class Lineage {
   downstream(topics: readonly string[], passes: (node: NodeDescription) => boolean = () => true): NodeDescription[] {
     const sources = [...this.nodes.values()].filter(({ type, topic = '' }) => type === 'read' && topics.includes(topic))
     return this.walk(sources, (node) => (passes(node) ? this.successors(node) : []))
+  }
+
+  /** Order does not matter for commutative aggregates without a TTL, and for joins that pair records by their times. */
+  private feedsOrderedStep(from: readonly NodeDescription[]): boolean {
+    const reached = this.walk(from, (node) => (node.stores.length === 0 ? this.successors(node) : []))
+    return reached.some(({ type, topic = '', stores, kinds, settings }) =>
+      stores.length === 0
+        ? type === 'write' && !this.repartitions.has(topic)
+        : 'ttl' in settings || (type !== 'join' && kinds?.split(', ').every((kind) => COMMUTATIVE.has(kind)) !== true),
+    )
   }
 
   private upstream(

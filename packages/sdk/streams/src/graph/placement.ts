@@ -29,6 +29,8 @@ export interface Placement extends KeyFunction {
   readonly generation?: number
   /** Set if the application has declared the partitioner, so that each task reads only its own partition. */
   readonly isDeclared?: boolean
+  /** Set if the tasks began with more partitions than there are tasks, so earlier watermarks do not apply to them. */
+  readonly isNarrowed?: boolean
 }
 
 /** The placement of each topic that has or once had one, by its `placedAs`. */
@@ -40,7 +42,7 @@ export function placementOf(placements: TopicPlacements | undefined, topic: stri
 }
 
 export function keyFunctionOf(placement: Placement): KeyFunction {
-  const { generation: _, isDeclared: __, ...keyFunction } = placement
+  const { generation: _, isDeclared: __, isNarrowed: ___, ...keyFunction } = placement
   return keyFunction
 }
 

@@ -114,14 +114,15 @@ export function writersOf({ parts }: Topology, topic: string): SubTopology[] {
   return parts.filter(({ sinks }) => sinks.some((sink) => sink.role === 'repartition' && sink.topic === topic))
 }
 
-/** Maps each topic that a sub-topology reads to the IDs of the tasks that write to it. */
+/** Maps each topic that a sub-topology reads to the IDs in the markers of the tasks that write to it. */
 export function writerTasks(
   topology: Topology,
   subTopology: SubTopology,
   count: (writer: SubTopology) => number,
+  suffix: (writer: SubTopology) => string = () => '',
 ): Record<string, string[]> {
   const tasks = (writer: SubTopology): string[] =>
-    Array.from({ length: count(writer) }, (_, at) => `${writer.id}_${at}`)
+    Array.from({ length: count(writer) }, (_, at) => `${writer.id}_${at}${suffix(writer)}`)
   return Object.fromEntries(subTopology.sources.map(({ topic }) => [topic, writersOf(topology, topic).flatMap(tasks)]))
 }
 

@@ -294,6 +294,9 @@ export class RepartitionWatermark implements Watermark {
     const idleFrom = isIdle ? now - aheadMs + (reported === null ? 0 : time - reported) : null
     const expiresAt = last?.expiresAt === Infinity ? Infinity : now + this.idleMs + DISCOVERY_MS
     this.writers.set(writerId(task), { task, time, idleFrom, next, isRestored: false, expiresAt })
+    // The tasks with another suffix have been replaced by those that are expected.
+    if (expiresAt === Infinity)
+      for (const id of this.writers.keys()) if (id.split('/')[1] !== task.split('/')[1]) this.writers.delete(id)
     this.awaitsMarker = false
   }
 

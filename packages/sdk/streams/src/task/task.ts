@@ -35,6 +35,7 @@ export class Task {
   readonly pending: Pending
   readonly jobs: Jobs
   readonly fanOut: FanOut
+  private readonly markerId: string
   private readonly host: TaskHost
   private readonly errors: StepErrors
   private readonly stores: ReadonlyMap<string, TaskStore<unknown, unknown>>
@@ -84,6 +85,7 @@ export class Task {
     const { application, subTopology, partition, host } = options
     const { cacheBytes: capacity, mayRepeat = false, freezes = false, checksState: checks = false } = options
     this.id = `${subTopology.id}_${partition}`
+    this.markerId = this.id + (options.markerSuffix ?? '')
     this.host = host
     this.pending = new Pending(host)
     this.jobs = new Jobs({ mustPause: () => host.mustPause?.() === true, wake: () => host.answered?.() })
@@ -200,7 +202,7 @@ export class Task {
       // task is active. After a restart the marker is needed, since the previous run may have ended with an "idle"
       // marker.
       if (last === undefined && time === null && !isIdle && !this.hasRun) return []
-      const marker = { from: this.id, time, isIdle, ...(isIdle && next < Infinity ? { next } : {}) }
+      const marker = { from: this.markerId, time, isIdle, ...(isIdle && next < Infinity ? { next } : {}) }
       if (JSON.stringify(marker) === last) return []
       this.markers.set(topic, JSON.stringify(marker))
       const aheadMs = finite(reached.clock - reached.time) ?? 0

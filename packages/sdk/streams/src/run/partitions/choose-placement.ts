@@ -24,14 +24,13 @@ import {
   type TopicPlacements,
 } from '../../graph/placement.ts'
 import { changelogTopic, type Topology } from '../../graph/topology.ts'
-import { readCommitMetadata, wasSetManually } from '../resume/offset-metadata.ts'
+import { readCommitMetadata } from '../resume/offset-metadata.ts'
 import { findSizes } from '../topics.ts'
 import { isRunning, storedVersion } from '../versions/stored-topology.ts'
 import { countPartitions, knownCounts, type Plan, START_AGAIN } from './counts.ts'
 import { canonicalEncoding } from './key-encoder.ts'
-import { checkMergedTasks } from './merged-tasks.ts'
 import { keepingProgress, keepingState } from './proofs.ts'
-import { upgradeCommit, upgradePlacement } from './released-formats.ts'
+import { upgradePlacement } from './released-formats.ts'
 import { releasedFunctions } from './released.ts'
 import { readTopicOffsets, type TopicOffsets } from './topic-offsets.ts'
 
@@ -64,15 +63,22 @@ export async function planPlacements(deps: PlanDeps, stored: TopicPlacements = {
 async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
   const { client, topology } = deps
   const sizes = await findSizes(client, topology)
+  const lineage = new Lineage(describe(topology))
   let placements = stored
   // The count of a new repartition topic follows from the tasks of the inputs, so these come first.
-  const groups = placedGroups(topology, stored).toSorted((a, b) => inputsOfGroup(b).length - inputsOfGroup(a).length)
+  const groups = placedGroups(topology, lineage, stored).toSorted(
+    (a, b) => inputsOfGroup(b).length - inputsOfGroup(a).length,
+  )
   for (const group of groups) {
-    if (await staysPerPartition(deps, group, { placements: stored, sizes })) continue
     const counts =
       inputsOfGroup(group).length > 0 ? knownCounts(topology, sizes) : countPartitions(topology, { placements, sizes })
     const changelogs = group.steps.flatMap(({ stores }) => stores.map((store) => changelogTopic(topology.name, store)))
+    // Only one task can keep both the order of each partition and that of each key. Existing state cannot move to it.
+    const isOrdered = inputsOfGroup(group).some(
+      ({ topic, partitioner }) => partitioner === undefined && lineage.dependsOnPartitionOrder(topic),
+    )
     const limit = Math.min(
+      isOrdered && !changelogs.some((topic) => sizes.has(topic)) ? 1 : Infinity,
       ...[...topicsOf(group), ...changelogs].flatMap((own) => counts.get(own) ?? sizes.get(own) ?? []),
     )
     const members = placedSources(topology, group, limit).map((source) => ({
@@ -80,30 +86,19 @@ async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
       before: upgradePlacement(topology, source, placementOf(stored, source.placedAs)),
     }))
     placements = { ...placements, ...(await placeGroup(deps, { placements: stored, sizes, group, members, limit })) }
+    const names = formatList(inputsOfGroup(group).map(({ topic }) => topic))
+    if (isOrdered && placementOf(placements, members[0]?.placedAs ?? '')?.partitions !== 1)
+      deps.settings.log.warn(
+        {},
+        `the existing state divides the keys of ${names} among several tasks, so keyBy keeps only the order of keys that share a task`,
+      )
   }
   return { placements, sizes }
 }
 
-/**
- * Whether an input that feeds no state directly has had a task for each partition so far. Its steps may depend on the
- * order within a partition, so it keeps these tasks until added partitions move its keys.
- */
-async function staysPerPartition(
-  { client, topology }: PlanDeps,
-  group: KeyGroup,
-  { placements, sizes }: Plan,
-): Promise<boolean> {
-  const [{ topic, partitioner }] = group.sources as [SourceNode]
-  if (group.steps.length > 0 || (partitioner ?? placementOf(placements, topic)?.generation) !== undefined) return false
-  const commits = (await client.admin.groups.offsets(topology.name)).filter((commit) => commit.topic === topic)
-  // The commits of merging tasks remain if the stored placements are deleted.
-  if (commits.some((commit) => readCommitMetadata(upgradeCommit(commit)).start !== undefined)) return false
-  return commits.some((commit) => !wasSetManually(commit) && commit.partition + 1 === sizes.get(topic))
-}
-
 /** Returns the key groups, and a group without steps for each other input whose keys the tasks must share. */
-function placedGroups(topology: Topology, stored: TopicPlacements): KeyGroup[] {
-  const [keyed, lineage] = [keyGroups(topology.parts), new Lineage(describe(topology))]
+function placedGroups(topology: Topology, lineage: Lineage, stored: TopicPlacements): KeyGroup[] {
+  const keyed = keyGroups(topology.parts)
   const sources = topology.parts.flatMap((part) => part.sources).filter(({ role }) => role !== 'repartition')
   const others = sources.filter(
     (source) =>
@@ -130,7 +125,6 @@ async function placeGroup(deps: PlanDeps, facts: Facts): Promise<TopicPlacements
   if (found instanceof Error && !isKept) throw found
   const isChosen = found !== null && !(found instanceof Error)
   const chosen = isChosen ? found : (kept as KeyFunction)
-  if (!isKept) await checkMergedTasks(deps, { group, sizes, tasks: chosen.partitions })
   const place = ({ topic, placedAs, partitioner, role, before }: Facts['members'][number]): [string, Placement] => {
     const size = role === 'repartition' || isPerPartition(chosen, group) ? 0 : (sizes.get(topic) ?? 0)
     const mayDeclare = (isChosen || before === undefined) && size <= chosen.partitions
@@ -143,10 +137,12 @@ async function placeGroup(deps: PlanDeps, facts: Facts): Promise<TopicPlacements
     if (partitioner !== undefined && !isDeclared)
       settings.log.warn(
         { topic },
-        `the tasks read all partitions of ${topic} although its partitioner is declared: ${found instanceof Error ? found.message : 'the topics that it is joined with have another partitioner or partition count'}`,
+        `the tasks read all partitions of ${topic} although its partitioner is declared: ${found instanceof Error ? found.message : 'its state, or a topic that it is joined with, has another partitioner or number of tasks'}`,
       )
     const { generation = 0, ...last } = placementOf(facts.placements, placedAs) ?? {}
-    const next = { ...chosen, ...(isDeclared && { isDeclared }) }
+    const { partitions = size, isNarrowed: wasNarrowed = false }: Partial<Placement> = last
+    const isNarrowed = size > chosen.partitions && (wasNarrowed || partitions !== chosen.partitions)
+    const next = { ...chosen, ...(isDeclared && { isDeclared }), ...(isNarrowed && { isNarrowed }) }
     return [placedAs, { ...next, generation: generation + Number(generation === 0 || !isDeepStrictEqual(next, last)) }]
   }
   return Object.fromEntries(members.map(place))
@@ -184,7 +180,7 @@ async function choose(deps: PlanDeps, facts: Facts): Promise<KeyFunction | Millr
   if (group.steps.some(({ name }) => misaligned.some(({ step }) => step === name))) return own
   const known = members.flatMap(({ before }) => (before ? [keyFunctionOf(before)] : []))
   const released = await releasedFunctions(client, { topology, group, sizes, limit, members })
-  const candidates = [...known, ...released, own].filter(
+  const candidates = (group.steps.length === 0 ? [own, ...known] : [...known, ...released, own]).filter(
     (candidate) =>
       suits(candidate, facts) &&
       (declared !== undefined && known.length > 0 ? candidate.partitioner === declared : true) &&

@@ -18,8 +18,8 @@ export const START_AGAIN =
 
 /**
  * Determines the count of every topic. A new repartition topic gets the same count as the topics that it must be
- * co-partitioned with. If none of these topics has a count yet, they all get the highest task count among the
- * sub-topologies that write to them.
+ * co-partitioned with. If none of these topics has a count yet, they all get the highest partition count among
+ * the topics that their writers read.
  */
 export function countPartitions(topology: Topology, { placements, sizes }: Plan): Map<string, number> {
   const [counts, groups] = [knownCounts(topology, sizes), keyGroups(topology.parts)]
@@ -38,7 +38,8 @@ export function countPartitions(topology: Topology, { placements, sizes }: Plan)
     // A temporary count of 0 prevents infinite recursion if sub-topologies write to each other in a cycle.
     for (const member of open) counts.set(member, 0)
     const read = open.flatMap((member) => writersOf(topology, member)).flatMap((writer) => writer.sources)
-    const count = fixed > 0 ? fixed : Math.max(1, ...read.map((source) => decide(source.topic)))
+    const count =
+      fixed > 0 ? fixed : Math.max(1, ...read.map((source) => sizes.get(source.topic) ?? decide(source.topic)))
     for (const member of open) counts.set(member, count)
     return count
   }

@@ -15,7 +15,7 @@ import {
   topicsOf,
   type TopicPlacements,
 } from '../../graph/placement.ts'
-import { topologyTopic } from '../../graph/topology.ts'
+import { type SubTopology, topologyTopic } from '../../graph/topology.ts'
 import type { CommitRecord } from '../commit/outputs.ts'
 import { coalesce } from '../coalesce.ts'
 import { findTopics } from '../topics.ts'
@@ -72,6 +72,14 @@ export class Placements {
   isMerged(topic: string): boolean {
     const placement = this.of(topic)
     return placement !== undefined && placement.isDeclared !== true && this.size(topic) > 1
+  }
+
+  /** Tasks that have taken over the partitions of others mark their watermarks with new IDs, which start afresh. */
+  markerSuffix({ sources }: SubTopology): string {
+    const counts = sources.flatMap(({ topic }) =>
+      this.of(topic)?.isNarrowed ? (this.of(topic)?.partitions ?? []) : [],
+    )
+    return counts.length === 0 ? '' : `/${counts.join()}`
   }
 
   /** The number of partitions that a topic had at the last `adopt`, or Infinity if the worker does not read it. */

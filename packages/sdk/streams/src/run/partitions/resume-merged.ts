@@ -161,10 +161,15 @@ async function withAllOffsets(
   // The stored watermark would make the replayed records late.
   const isRewound = offsets.some((offset, at) => offset < (task?.offsets[at] ?? 0))
   const sources = facts.subTopology.sources.filter((source) => source.topic === topic).map(({ name }) => name)
+  const times = { ...decided.times }
+  for (const name of sources)
+    if (isRewound) delete times[name]
+    // The watermark of one partition says nothing about those that the task takes over.
+    else if (placement.isNarrowed && task === undefined) times[name] = { ...times[name], '': [null, null] }
   return {
     ...decided,
     warnings,
-    times: Object.fromEntries(Object.entries(decided.times).filter(([name]) => !isRewound || !sources.includes(name))),
+    times,
     offsets: decided.offsets.map((own) => (own === position ? { ...position, merged } : own)),
   }
 }

@@ -308,7 +308,7 @@ function checkRepartitions(facts: ResumeFacts, topic: string): void {
 }
 
 /** Returns the repartition topics behind an input that already have a watermark, and the steps that depend on it. */
-export function findWatermarked(
+function findWatermarked(
   { topology, lineage, committed }: Pick<ResumeFacts, 'topology' | 'lineage' | 'committed'>,
   topic: string,
 ): Record<'repartitions' | 'steps', string[]> {

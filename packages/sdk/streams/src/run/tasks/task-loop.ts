@@ -140,11 +140,13 @@ export class TaskLoop implements Disposable {
       subTopology.sinks.some(({ role }) => role === 'repartition') ? REPARTITION_POLL_MS : POLL_INTERVAL_MS,
       this.isMerging ? groupOffsetsMs(settings) : Infinity,
     )
-    const writers = writerTasks(topology, subTopology, (writer) => countTasks(writer, deps.counts))
+    const suffix = (writer: SubTopology): string => deps.placements?.markerSuffix(writer) ?? ''
+    const writers = writerTasks(topology, subTopology, (writer) => countTasks(writer, deps.counts), suffix)
     this.task = new Task({
       application: topology.name,
       subTopology,
       partition,
+      markerSuffix: suffix(subTopology),
       hasSortedKeys: topology.hasSortedKeys,
       sampleKeys,
       mayRepeat: settings.guarantee === 'atLeastOnce',

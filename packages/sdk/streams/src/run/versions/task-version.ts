@@ -12,11 +12,13 @@ import {
 import { subTopologyName, readsTopic, taskId } from '../../graph/topology.ts'
 import type { GracePeriodHistory } from '../../task/task-options.ts'
 import type { TaskScope } from '../input/logs.ts'
+import type { Placements } from '../partitions/placements.ts'
 import { readCommitMetadata } from '../resume/offset-metadata.ts'
 import { findUndrainedTopics, storedVersion, type Versions } from './stored-topology.ts'
 
 export interface TaskVersionDeps extends Versions, TaskScope {
   readonly client: Client
+  readonly placements: Pick<Placements, 'of' | 'size'>
   readonly settings: { readonly dropState: readonly string[] }
 }
 
@@ -46,8 +48,11 @@ export async function checkTask(deps: TaskVersionDeps, fence: (task: string) => 
       refusals,
       'Start the newer version again, or stop all workers and then start this one.',
     )
-  const others = otherReaders(deps, last, newer)
-  for (const name of others) await fence(`${name}-${partition}`)
+  const others = [
+    ...otherReaders(deps, last, newer).map((name) => `${name}-${partition}`),
+    ...replaced(deps, committed),
+  ]
+  for (const task of others) await fence(task)
   return {
     gracePeriods: gracePeriodHistory(withGracePeriods(own, stored?.description)),
     committed: others.length === 0 ? committed : await client.admin.groups.offsets(topology.name),
@@ -70,6 +75,23 @@ function otherReaders({ subTopology, history }: TaskVersionDeps, last: number, n
   return [...new Set(subTopology.sources.flatMap(({ topic }) => readers[topic] ?? []))].filter(
     (name) => name !== subTopologyName(subTopology),
   )
+}
+
+/** Returns the tasks that may still be reading the partitions that this task takes over. */
+function replaced(
+  { subTopology, partition: own, placements, version }: TaskVersionDeps,
+  committed: readonly NewOffset[],
+): string[] {
+  return subTopology.sources.flatMap(({ topic }) => {
+    const { isNarrowed, partitions: tasks = 1 } = placements.of(topic) ?? {}
+    const found: string[] = []
+    for (let partition = own + tasks; isNarrowed && partition < placements.size(topic); partition += tasks) {
+      const commit = committed.find((other) => other.topic === topic && other.partition === partition)
+      const { start, task } = commit ? readCommitMetadata(commit) : {}
+      if (commit ? start === undefined || task !== undefined : version > 1) found.push(taskId(subTopology, partition))
+    }
+    return found
+  })
 }
 
 /** Repeats the startup compatibility check, limited to the steps that the task's inputs feed in either version. */

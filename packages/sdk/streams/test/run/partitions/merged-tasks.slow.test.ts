@@ -4,11 +4,11 @@ import { expect, it } from 'vitest'
 import { startCluster } from '../workers.ts'
 import { each, KEYS, placed, results, start } from './counting.ts'
 
-function minutes(join?: 'direct' | 'repartitioned'): App {
+function minutes(change?: string): App {
   const app = streams('app', { idle: '1h' })
   const events = app.stream('events', { value: json<number>(), at: (time) => time })
-  const joined = join === 'repartitioned' ? events.repartition('own') : events
-  if (join) joined.join('priced', app.table('prices', { value: text }), {}, (_, price) => price).to('priced')
+  if (change === 'an output after keyBy') events.keyBy(String).to('by-time')
+  else if (change) events.join('priced', app.table('prices', { value: text }), {}, (_, price) => price).to('priced')
   events
     .keyBy((_, { key }) => `${key}`)
     .window({ tumbling: '1m' })
@@ -19,7 +19,11 @@ function minutes(join?: 'direct' | 'repartitioned'): App {
   return app
 }
 
-it.each([2, 4])('a new join with a table of %i partitions makes no record late', async (partitions) => {
+it.each([
+  ['a join with a smaller table', 2],
+  ['a join with a table of the same size', 4],
+  ['an output after keyBy', 4],
+])('a version that adds %s makes no record late', async (change, partitions) => {
   await using cluster = await startCluster({ topics: { events: { partitions: 4 }, prices: { partitions }, out: {} } })
   const send = (time: number, ...to: number[]) =>
     cluster.send(
@@ -32,12 +36,8 @@ it.each([2, 4])('a new join with a table of %i partitions makes no record late',
   await using first = await start(cluster, minutes())
   await expect.poll(async () => Object.keys(await results(cluster)).length).toBe(KEYS.length)
   await first.close()
-  const refusals: string[] = []
-  await using _ = await start(cluster, minutes('direct')).catch((error: Error) => {
-    refusals.push(error.message)
-    return start(cluster, minutes('repartitioned'))
-  })
-  expect(refusals.join()).toMatch(partitions < 4 ? 'would be late for minutes' : /^$/)
+  await using _ = await start(cluster, minutes(change))
+  await cluster.caughtUp('app')
   await send(2_000, 2, 3)
   await expect.poll(() => results(cluster)).toEqual(each(2))
 })

@@ -179,26 +179,36 @@ it('refuses to divide an input anew until its tasks are at the same offsets', as
   expect(await cluster.records('out')).toHaveLength(2 * KEYS.length)
 })
 
-it.each(['has run before', 'declares it'])('keeps the order of a partition through keyBy if it %s', async (way) => {
+it.each([
+  ['is new', 1],
+  ['has keyed state too', 1],
+  ['has run before', 1],
+  ['is still running', 1],
+  ['declares its partitioner', 3],
+] as const)('keeps the order of a partition through keyBy if the application %s', async (way, tasks) => {
   await using cluster = await startCluster({ topics })
   const version = (isOrdered: boolean): App => {
     const app = streams('app')
-    const events = app.stream('events', { value: text, ...(way === 'declares it' && { partitioner: 'custom' }) })
+    const events = app.stream('events', { value: text, ...(tasks > 1 && { partitioner: 'custom' }) })
+    if (way === 'has keyed state too') events.toTable('latest')
     const all = events.keyBy(() => 'all')
     all.aggregate('counts', { n: count() })
     if (isOrdered) all.aggregate('seen', { all: collect((value: string) => value) }).to('out')
     return app
   }
-  await cluster.send('events', placed('', 3))
-  await using first = await start(cluster, version(false))
-  await cluster.caughtUp('app')
-  await first.close()
-  await using _ = await start(cluster, version(true))
+  await using first = way.includes('run') ? await start(cluster, version(false)) : null
+  if (first !== null) await cluster.send('events', placed('', 3)).then(() => cluster.caughtUp('app'))
+  if (way === 'has run before') await first?.close()
+  await using worker = await start(cluster, version(true))
+  await first?.close()
+  const tasksOf = (prefix: string): number => worker.tasks.filter(({ id }) => id.startsWith(prefix)).length
+  await expect.poll(() => ['events', 'app-seen'].map(tasksOf)).toEqual([tasks, 3])
   await cluster.send(
     'events',
-    KEYS.map((key) => ({ key, value: key, partition: 0 })),
+    KEYS.map((key) => ({ key, value: key, partition: 1 })),
   )
   await expect.poll(() => results(cluster)).toEqual({ all: { all: KEYS } })
+  await expect.poll(() => worker.store('counts').get('all')).toEqual({ n: (first ? 2 : 1) * KEYS.length })
   await cluster.client.admin.createPartitions('events', 4)
   await cluster.send('events', [
     { key: 'late', value: 'late', partition: 3 },
@@ -207,4 +217,41 @@ it.each(['has run before', 'declares it'])('keeps the order of a partition throu
   await expect
     .poll(async () => Object(await results(cluster)).all.all.toSorted())
     .toEqual([...KEYS, 'late', 'next'].toSorted())
+})
+
+it('gives each partition a task again once the partitioner is declared', async () => {
+  await using cluster = await startCluster({ topics })
+  for (const [declared, tasks] of [
+    [{}, 1],
+    [{ partitioner: 'murmur2' }, 3],
+    [{}, 1],
+  ] as const) {
+    const app = streams('app')
+    app
+      .stream('events', { value: text, ...declared })
+      .keyBy(String)
+      .to('out')
+    await cluster.send('events', placed('', 3))
+    await using worker = await start(cluster, app)
+    await cluster.caughtUp('app')
+    expect(worker.tasks).toHaveLength(tasks)
+  }
+  expect(await cluster.records('out')).toHaveLength(3 * KEYS.length)
+})
+
+it('a ttl after keyBy does not expire a key because one partition of a backlog is read first', async () => {
+  await using cluster = await startCluster({ topics })
+  const app = streams('app')
+  app
+    .stream('events')
+    .keyBy(() => 'all')
+    .aggregate('counts', { n: count() }, { ttl: '90s' })
+    .to('out')
+  const minutes = Array.from({ length: 30 }, (_, at) => ({ timestamp: Date.now() - (30 - at) * 60_000 }))
+  await cluster.send(
+    'events',
+    minutes.map((own, at) => ({ ...own, value: '', partition: at % 3 })),
+  )
+  await using _ = await start(cluster, app)
+  await expect.poll(() => results(cluster)).toEqual({ all: { n: 30 } })
 })
