@@ -32,7 +32,7 @@ declare class App {
   readonly name: string;
   stream<V = Uint8Array, K = string>(topic: string | readonly string[], options?: StreamOptions<K, V>): Stream<K | null, V>;
   table<V = Uint8Array, K = string>(topic: string, options?: NamedTableOptions<K, V>): Table<K, V>;
-  globalTable<V = Uint8Array, K = string>(topic: string, options?: TableOptions<K, V>): GlobalTable<K, V>;
+  globalTable<V = Uint8Array, K = string>(topic: string, options?: TableOptions<K, V> & KeylessOption): GlobalTable<K, V>;
   run(options: RunOptions): Promise<Worker>;
   check(options: CheckOptions): Promise<VersionCheck>;
   topology(): Topology;
@@ -143,6 +143,10 @@ export interface InternalTopic {
   readonly config: Readonly<Record<string, string>>;
 }
 
+export interface KeylessOption {
+  readonly keyless?: 'fail' | 'skip';
+}
+
 export interface KeyState<T> {
   get(): T | undefined;
   set(value: T): void;
@@ -160,8 +164,13 @@ export declare function max<V, T extends number | bigint | string>(of: (value: V
 
 export declare function min<V, T extends number | bigint | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null>;
 
-export interface NamedTableOptions<K, V> extends InputOptions<K, V> {
+export interface NamedTableOptions<K, V> extends InputOptions<K, V>, KeylessOption {
   readonly name?: string;
+}
+
+export interface OutputOptions<K> {
+  readonly key?: Format<K>;
+  readonly tombstones?: 'forward' | 'skip' | ((key: NonNullable<K>) => boolean);
 }
 
 export type Partitioner = 'murmur2' | 'crc32' | 'fnv1a' | 'kafkajs-legacy' | 'custom';
@@ -302,9 +311,7 @@ declare class Stream<K, V> {
   };
   mapAsync<R>(change: RecordFunction<K, V, Promise<R>>, options?: AsyncOptions): Stream<K, R>;
   predict<P, R = P>(model: (values: readonly V[]) => Promise<readonly P[]> | readonly P[], options?: PredictOptions, merge?: (value: V, prediction: P) => R): Stream<K, R>;
-  to(topic: string, value?: Format<V>, options?: {
-    readonly key?: Format<K>;
-  }): void;
+  to(topic: string, value?: Format<V>, options?: OutputOptions<K>): void;
 }
 export type { Stream };
 
@@ -561,6 +568,7 @@ interface NodeDescription {
 interface Placement extends KeyFunction {
   readonly generation?: number;
   readonly isDeclared?: boolean;
+  readonly isNarrowed?: boolean;
 }
 
 type ProgramClock = 'event' | 'wall';

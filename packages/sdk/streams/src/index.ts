@@ -1,10 +1,18 @@
 export { streams } from './api/app.ts'
-export type { App, AppOptions, InputOptions, NamedTableOptions, StreamOptions, TableOptions } from './api/app.ts'
+export type {
+  App,
+  AppOptions,
+  InputOptions,
+  KeylessOption,
+  NamedTableOptions,
+  StreamOptions,
+  TableOptions,
+} from './api/app.ts'
 export { aggregator, avg, collect, count, max, min, sum } from './api/aggregates.ts'
 export type { Aggregate, Aggregates, Reversible, ReversibleAggregates } from './api/aggregates.ts'
 export type { AsOfOptions, GlobalJoinOptions, StreamJoinOptions, TableJoinOptions } from './api/joins.ts'
 export type { ExpiringState, ProcessOptions } from './api/process.ts'
-export type { GlobalTable, GroupedTable, Stream, Table, Windowed, WithLate } from './api/stream.ts'
+export type { GlobalTable, GroupedTable, OutputOptions, Stream, Table, Windowed, WithLate } from './api/stream.ts'
 export type { AsyncOptions, PredictOptions } from './api/async.ts'
 export type { StateOptions } from './api/table-steps.ts'
 export type { ForeignKeyOptions } from './api/joins.ts'

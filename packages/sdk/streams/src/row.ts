@@ -104,7 +104,7 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
   }
 }
 
-/** A tombstone of a stream's topic. It passes the functions of the application by, because they expect a value. */
+/** A tombstone of a stream's topic. `task/tombstones.ts` has the rule for what steps do with it. */
 export class Tombstone extends Row<unknown, null> {
   constructor(key: unknown, from: RowSource) {
     super(key, null, from)

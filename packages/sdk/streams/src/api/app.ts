@@ -15,6 +15,7 @@ import { startWorker, type Worker } from '../run/worker.ts'
 import { merge } from '../steps/stateless.ts'
 import { readStore, storeTable } from '../steps/tables.ts'
 import { bytes } from '../task/as-read.ts'
+import { withTombstoneRefusals } from '../task/tombstones.ts'
 import { Builder } from './builder.ts'
 import { Stream, GlobalTable, Table } from './stream.ts'
 import { storedTable, tableStore } from './table-steps.ts'
@@ -34,6 +35,12 @@ export interface TableOptions<K, V> {
   readonly value?: Format<V>
 }
 
+/** The option for the records of a table's topic that cannot be rows. */
+export interface KeylessOption {
+  /** With `fail`, the default, `onError` applies to a record without a key. With `skip`, it is only counted. */
+  readonly keyless?: 'fail' | 'skip'
+}
+
 /** The options of an input whose keys the tasks share. */
 export interface InputOptions<K, V> extends TableOptions<K, V> {
   /**
@@ -48,7 +55,7 @@ export interface InputOptions<K, V> extends TableOptions<K, V> {
   readonly partitioner?: Partitioner
 }
 
-export interface NamedTableOptions<K, V> extends InputOptions<K, V> {
+export interface NamedTableOptions<K, V> extends InputOptions<K, V>, KeylessOption {
   /**
    * The name of the table's state store. If you change the name, the table is reloaded from its topic. Default: the
    * topic's name.
@@ -63,8 +70,8 @@ export interface StreamOptions<K, V> extends InputOptions<K, V> {
    */
   readonly at?: 'timestamp' | 'arrival' | ((value: V, headers: readonly RecordHeader[]) => Date | number)
   /**
-   * With `forward`, the default, a tombstone passes the functions of stateless steps by. `to` writes it, and `toTable`
-   * deletes its key. With `skip`, it is ignored.
+   * With `forward`, the default, a tombstone bypasses the functions of steps. `to` writes it, and `toTable` deletes its
+   * key. It fails where that would need its value, as after `keyBy`. With `skip`, it is ignored.
    */
   readonly tombstones?: 'forward' | 'skip'
 }
@@ -72,11 +79,13 @@ export interface StreamOptions<K, V> extends InputOptions<K, V> {
 /** Records that come straight from a topic are already partitioned by key. */
 const AS_READ = { isRekeyed: false, hasKeyFormat: true }
 const APP = optionNames<AppOptions>({ idle: any })
-const TABLE = optionNames<TableOptions<unknown, unknown>>({ key: any, value: any })
+const keyless = argument.optional(argument.oneOf('fail', 'skip'))
+const TABLE = optionNames<TableOptions<unknown, unknown> & KeylessOption>({ key: any, value: any, keyless })
 const NAMED_TABLE = optionNames<NamedTableOptions<unknown, unknown>>({
   key: any,
   value: any,
   name: any,
+  keyless,
   partitioner: any,
 })
 const STREAM = optionNames<StreamOptions<unknown, unknown>>({
@@ -140,14 +149,20 @@ export class App {
     const formats = resolveFormats(options)
     const input = this.source(topic, 'table', { ...formats, at: 'timestamp', partitioner: options.partitioner })
     const origin = { ...AS_READ, ...formats, input, keyTopic: topic }
-    return new Table(this.builder, storedTable(this.builder, origin, { name: options.name ?? topic, topic }))
+    return new Table(
+      this.builder,
+      storedTable(this.builder, origin, { name: options.name ?? topic, topic, keyless: options.keyless }),
+    )
   }
 
   /**
    * Creates a table that is fully replicated to every worker. A join can look up any key in it without repartitioning.
    * Use it only for small tables.
    */
-  globalTable<V = Uint8Array, K = string>(topic: string, options: TableOptions<K, V> = {}): GlobalTable<K, V> {
+  globalTable<V = Uint8Array, K = string>(
+    topic: string,
+    options: TableOptions<K, V> & KeylessOption = {},
+  ): GlobalTable<K, V> {
     checkOptions('app.globalTable', TABLE, options)
     const formats = resolveFormats(options)
     const inputs = [this.source(topic, 'global', { ...formats, at: 'timestamp' })]
@@ -157,7 +172,7 @@ export class App {
       name: topic,
       inputs,
       stores,
-      create: storeTable(topic, null, { isInput: true }),
+      create: storeTable(topic, null, options.keyless ?? 'fail'),
     })
     return new GlobalTable({ ...AS_READ, ...formats, input, read: readStore(topic), reads: [topic], rowStore: topic })
   }
@@ -181,7 +196,7 @@ export class App {
 
   /** The operator graph. */
   topology(): Topology {
-    return buildTopology(this.name, this.builder.nodes)
+    return buildTopology(this.name, withTombstoneRefusals(this.builder.nodes))
   }
 
   /** Describes the application: as text, as plain data, or as a diagram (SVG). */

@@ -1,9 +1,9 @@
 // The classes for streams, windowed streams and tables share this file, because their methods return instances of each
 // other. The steps behind those methods are built in the other files of this directory.
-import { MillraceError } from '@millrace/base'
+import { argument, MillraceError } from '@millrace/base'
 import { type Format, json } from '@millrace/client'
 import { any, checkOptions, KEY, optionNames } from '../arguments.ts'
-import type { StepNode } from '../graph/node.ts'
+import type { SinkNode, StepNode } from '../graph/node.ts'
 import type { StreamRecord, RecordFunction } from '../row.ts'
 import type { Emit } from '../steps/fixed-windows.ts'
 import type { JoinKind } from '../steps/stream-join.ts'
@@ -64,6 +64,26 @@ import {
 type WithKeys<K, V> = Stream<NonNullable<K>, V> | Stream<NonNullable<K> | null, V>
 
 const REPARTITION = optionNames<{ readonly partitions?: number }>({ partitions: any })
+
+/** The options of a stream's output. */
+export interface OutputOptions<K> {
+  /** The format of the keys. Default: that of the stream. */
+  readonly key?: Format<K>
+  /**
+   * Which tombstones are written: all, none, or those for whose key a function returns true. By default, all are.
+   * After a step that selects records by their values, such as `filter`, they fail instead, because their keys may not
+   * be meant for this topic.
+   */
+  readonly tombstones?: 'forward' | 'skip' | ((key: NonNullable<K>) => boolean)
+}
+
+const OUTPUT = optionNames<OutputOptions<unknown>>({
+  key: any,
+  tombstones: argument.optional({
+    expected: "'forward', 'skip' or a function",
+    fits: (value) => value === 'forward' || value === 'skip' || typeof value === 'function',
+  }),
+})
 
 /** Records that are processed one by one. A stream is immutable: each step returns a new one. */
 export class Stream<K, V> {
@@ -254,10 +274,11 @@ export class Stream<K, V> {
    * Writes the records to a topic. By default, keys and values are written in the formats in which they were read, and
    * values that a step has computed are written as JSON. Pass `value` or the `key` option for other formats.
    */
-  to(topic: string, value: Format<V> = this.origin.value, options: { readonly key?: Format<K> } = {}): void {
-    checkOptions('stream.to', KEY, options)
+  to(topic: string, value: Format<V> = this.origin.value, options: OutputOptions<K> = {}): void {
+    checkOptions('stream.to', OUTPUT, options)
     const { key = this.origin.key } = options
-    writeTo(this.builder, { ...this.origin, key, value }, topic)
+    const tombstones = options.tombstones as SinkNode['tombstones']
+    writeTo(this.builder, { ...this.origin, key, value }, { topic, tombstones })
   }
 
   private next<R>(type: string, create: StepNode['create'], change: Partial<Origin<K, R>>): Stream<K, R> {
@@ -398,7 +419,7 @@ export class Table<K, V> {
   to(topic: string, value: Format<V> = this.origin.value, options: { readonly key?: Format<K> } = {}): void {
     checkOptions('table.to', KEY, options)
     const { key = this.origin.key } = options
-    writeTo(this.builder, { ...this.origin, key, value }, topic)
+    writeTo(this.builder, { ...this.origin, key, value }, { topic })
   }
 }
 

@@ -2,6 +2,7 @@ import { type argument, MillraceError } from '@millrace/base'
 import { json, text } from '@millrace/client'
 import { any, optionNames } from '../arguments.ts'
 import { type Duration, positiveMs } from '../duration.ts'
+import type { SinkNode } from '../graph/node.ts'
 import { repartitionTopic } from '../graph/topology.ts'
 import type { RecordFunction } from '../row.ts'
 import { AggregateOperator } from '../steps/aggregate.ts'
@@ -32,6 +33,7 @@ export const STATE: argument.Validator = optionNames<StateOptions>({ ttl: any })
 interface Stored {
   readonly name: string
   readonly topic?: string
+  readonly keyless?: 'fail' | 'skip' | undefined
   readonly ttl?: Duration | undefined
 }
 
@@ -47,7 +49,7 @@ export function tableStore<K, V>(name: string, { key, value }: Pick<Origin<K, V>
 export function storedTable<K, V>(
   builder: Builder,
   origin: Origin<K, V>,
-  { name, topic, ttl }: Stored,
+  { name, topic, keyless = 'fail', ttl }: Stored,
 ): TableOrigin<K, V> {
   const source = builder.ensurePartitioned(origin, name)
   const expiry = createExpiry(name, ttl)
@@ -63,7 +65,7 @@ export function storedTable<K, V>(
     inputs: [source.input],
     stores: [isTopic ? { ...spec, seed: topic } : spec, ...expiryStores(expiry, source.key)],
     settings: ttl === undefined ? {} : { ttl },
-    create: storeTable(name, expiry, { isInput: topic !== undefined }),
+    create: storeTable(name, expiry, topic === undefined ? undefined : keyless),
   })
   return { ...source, input, read: readStore(name, expiry), reads: [name], rowStore: name }
 }
@@ -148,7 +150,11 @@ export function groupedTable<K, V, G>(
 }
 
 /** Writes rows to an output topic. */
-export function writeTo<K, V>(builder: Builder, origin: Origin<K, V> | TableOrigin<K, V>, topic: string): void {
+export function writeTo<K, V>(
+  builder: Builder,
+  origin: Origin<K, V> | TableOrigin<K, V>,
+  { topic, tombstones }: Pick<SinkNode, 'topic' | 'tombstones'>,
+): void {
   const { input, key, value } = origin
   // Reject an invalid format while the topology is being built. At run time, every result would fail to encode, and
   // `onError: 'skip'` would then drop them all.
@@ -164,6 +170,7 @@ export function writeTo<K, V>(builder: Builder, origin: Origin<K, V> | TableOrig
     topic,
     role: 'topic',
     isTable: 'read' in origin,
+    tombstones,
     inputs: [input],
     key,
     value: forOutput(value),

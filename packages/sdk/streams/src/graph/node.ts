@@ -78,6 +78,8 @@ export interface SinkNode {
   readonly value: Format<unknown>
   /** Whether the rows are the changes of a table. */
   readonly isTable?: boolean
+  /** Which tombstones of a stream are written. By default, all are. */
+  readonly tombstones?: 'forward' | 'skip' | ((key: unknown) => boolean) | undefined
   /** The kind of key format, as in `Description.keyFormats`. */
   readonly keyFormat?: string | undefined
   /** The partition count of an internal topic. By default, it is derived from the input topics. */
@@ -124,5 +126,7 @@ export interface StepNode {
   readonly delayMs?: number | undefined
   /** How long an `asOf` join keeps a superseded value of its second input. */
   readonly keepMs?: number
+  /** The message with which a tombstone fails in this step. See `task/tombstones.ts`. */
+  readonly tombstoneRefusal?: string
   readonly create: OperatorFactory
 }

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { OperatorFactory } from '../graph/node.ts'
-import { Row } from '../row.ts'
+import { Row, Tombstone } from '../row.ts'
 import type { Chunk } from '../task/lists.ts'
 import { requireKey } from '../task/step-context.ts'
 import { HeldRows } from './held-rows.ts'
@@ -62,6 +62,7 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
       if (value === null) timers.set(time + keepMs, key)
     }
     const join = (row: Row): void => {
+      if (row instanceof Tombstone) return emit(row)
       const items = versions.get(row.key)?.items ?? []
       const version = items.findLast((item) => item.time <= row.timestamp)
       // The key's latest value may have expired before the table has emitted its deletion. Detect this by looking the
@@ -86,7 +87,8 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
     return (row, input) => {
       requireKey(row)
       if (input === 1) return addVersion(row)
-      if (held.isBehind(row) || isEarly(row)) waiting.set(held.add(row, waitMs ?? 0), row.key)
+      if (held.isBehind(row) || (!(row instanceof Tombstone) && isEarly(row)))
+        waiting.set(held.add(row, waitMs ?? 0), row.key)
       else join(row)
     }
   }

@@ -1,6 +1,6 @@
 import type { ConsumedRecord, Format, RecordHeader } from '@millrace/client'
 import { SmallJson } from '../json/small-json.ts'
-import { Row } from '../row.ts'
+import { Row, Tombstone } from '../row.ts'
 import { encodeAsRead, isJson } from '../task/as-read.ts'
 import type { PartKey } from '../task/keys.ts'
 import { Lists, listStore } from '../task/lists.ts'
@@ -15,6 +15,7 @@ interface Held {
   /** The original JSON bytes. See `Row.bytes`. */
   readonly bytes?: Uint8Array | null
   readonly headers: readonly RecordHeader[]
+  readonly isTombstone?: true
   /** The original input record, which `onError` needs. */
   readonly input: ConsumedRecord | null
 }
@@ -77,19 +78,26 @@ export class HeldRows {
     return this.keys.size > 0 && this.lists.has(key, time)
   }
 
-  /** Whether a row must wait because its key has buffered rows with the same or an earlier timestamp. */
-  isBehind({ key, timestamp }: Row): boolean {
-    return this.keys.size > 0 && (this.keys.get(this.context.keyId(key))?.first ?? Infinity) <= timestamp
+  /**
+   * Whether a row must wait because its key has buffered rows with the same or an earlier timestamp. A tombstone has no
+   * event time, and waits for all of them.
+   */
+  isBehind(row: Row): boolean {
+    const own = this.keys.size === 0 ? undefined : this.keys.get(this.context.keyId(row.key))
+    return own !== undefined && (own.first <= row.timestamp || row instanceof Tombstone)
   }
 
   /**
-   * Buffers a row, and returns the time at which to call `release`. If the row's timestamp is implausibly far in the
-   * future and its key already has buffered rows, it is released with the last of those rows.
+   * Buffers a row, and returns the time at which to call `release`. A tombstone, or a row whose timestamp is
+   * implausibly far in the future, is released with the last buffered row of its key, if there is one.
    */
-  add({ key, value, bytes, timestamp, headers }: Row, waitMs = 0): number {
-    const before = this.context.isPlausible(timestamp) ? undefined : this.keys.get(this.context.keyId(key))
+  add(row: Row, waitMs = 0): number {
+    const { key, value, bytes, timestamp, headers } = row
+    const isTombstone = row instanceof Tombstone
+    const before =
+      this.context.isPlausible(timestamp) && !isTombstone ? undefined : this.keys.get(this.context.keyId(key))
     const time = before?.last ?? Math.ceil(timestamp) + waitMs
-    const held = { value, bytes, headers, input: this.context.input() }
+    const held = { value, bytes, headers, input: this.context.input(), ...(isTombstone && { isTombstone }) }
     if (this.lists.add(key, time, { time: timestamp, value: held, mark: 0 })) this.count(key, time, 1)
     return time
   }
@@ -97,9 +105,10 @@ export class HeldRows {
   /** Emits the rows with this key and timestamp. Returns whether there were any. */
   release(time: number, key: unknown): boolean {
     const rows: { readonly row: Row; readonly input: ConsumedRecord | null }[] = []
-    this.lists.visit(key, time, ({ time: timestamp, value: { value, bytes = null, headers, input } }) => {
+    this.lists.visit(key, time, ({ time: timestamp, value: { value, bytes = null, headers, input, isTombstone } }) => {
+      const source = { timestamp, headers, value, bytes }
       // Copy the row, because a user function may mutate its value and stored values must not change.
-      rows.push({ row: new Row(key, value, { timestamp, headers, value, bytes }).copy(), input })
+      rows.push({ row: isTombstone ? new Tombstone(key, source) : new Row(key, value, source).copy(), input })
     })
     if (rows.length === 0) return false
     this.lists.clear(key, time, time)

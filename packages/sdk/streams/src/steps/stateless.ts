@@ -1,5 +1,5 @@
 import type { OperatorFactory } from '../graph/node.ts'
-import { refusePromise, Row, type RecordFunction, Tombstone } from '../row.ts'
+import { refusePromise, Row, type RecordFunction } from '../row.ts'
 
 /** Returns the result of a condition. Throws for a promise, which would always be truthy. */
 export function isTrue(answer: boolean): boolean {
@@ -14,24 +14,11 @@ export function map<K, V>(change: RecordFunction<K, V, unknown>): OperatorFactor
   }
 }
 
-/**
- * Returns what a condition says about a tombstone, or undefined if it needs the value. Only a condition that takes the
- * record can decide without one.
- */
-function decide<K, V>(condition: RecordFunction<K, V, boolean>, tombstone: Row): boolean | undefined {
-  try {
-    return condition.length < 2 ? undefined : isTrue(condition(null as V, tombstone as Row<K, V>))
-  } catch {
-    return undefined
-  }
-}
-
 export function filter<K, V>(keep: RecordFunction<K, V, boolean>): OperatorFactory {
   return (context) => {
     const emit = context.output()
     return (row) => {
-      if (row instanceof Tombstone ? (decide(keep, row) ?? true) : isTrue(keep(row.value as V, row as Row<K, V>)))
-        emit(row)
+      if (isTrue(keep(row.value as V, row as Row<K, V>))) emit(row)
     }
   }
 }
@@ -77,11 +64,7 @@ export function branch<K, V>(conditions: Readonly<Record<string, RecordFunction<
     const branches = Object.entries(conditions).map(([name, holds]) => ({ holds, emit: context.output(name) }))
     const rest = context.output('rest')
     return (row) => {
-      for (const { holds, emit } of branches) {
-        const answer = row instanceof Tombstone ? decide(holds, row) : isTrue(holds(row.value as V, row as Row<K, V>))
-        if (answer === undefined && row instanceof Tombstone) emit(row)
-        else if (answer) return emit(row)
-      }
+      for (const { holds, emit } of branches) if (isTrue(holds(row.value as V, row as Row<K, V>))) return emit(row)
       rest(row)
     }
   }

@@ -100,14 +100,16 @@ export function orNothing<T>(compute: () => T): {
   }
 }
 
-/** Stores the latest value of each key. */
-export function storeTable(store: string, expiry: Expiry | null = null, { isInput = false } = {}): OperatorFactory {
+/** Stores the latest value of each key. `keyless` is set for the table of a topic, which no step can precede. */
+export function storeTable(store: string, expiry: Expiry | null = null, keyless?: 'fail' | 'skip'): OperatorFactory {
   return (context) => {
     const emit = context.output()
     const values = expiringStore(context, store, expiry, emitDeletion(emit))
     return (row) => {
-      // No step can come before the table of a topic, so its user could not remove such a record.
-      if (row.key === null && isInput) return context.count('withoutKey')
+      if (row.key === null && keyless !== undefined) {
+        if (keyless === 'skip' || row.value === null) return context.count('withoutKey')
+        throw new TypeError("the record has no key. To ignore such records, set keyless: 'skip' for the table.")
+      }
       requireKey(row)
       if (row.value === undefined) throw new TypeError('the value is undefined')
       values.expire(row.key, row.timestamp)

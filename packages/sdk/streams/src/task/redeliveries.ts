@@ -1,5 +1,5 @@
 import type { ConsumedRecord } from '@millrace/client'
-import { OldValue, Row } from '../row.ts'
+import { OldValue, Row, Tombstone } from '../row.ts'
 import { isForeign } from './merged-watermark.ts'
 import { addressOf, readRedeliveries, type Redelivery, Undeliverable, withoutRedelivery } from './redelivery-plan.ts'
 import { readRow, type Source } from './source.ts'
@@ -71,6 +71,7 @@ export class Redeliveries {
     if (receive === undefined || row === undefined || (table !== undefined && store === undefined))
       throw new Error(`the record was sent back for the step "${address}", which this version does not have`)
     const { key, value, headers } = row
+    if (row.isTombstone) return () => receive(new Tombstone(key, { timestamp, headers }), input)
     if (store === undefined) return () => receive(new Row(key, value, { timestamp, headers }), input)
     return () => {
       const { value: stored, timestamp: storedAt } = store.entry(key)

@@ -6,7 +6,7 @@ import { REDELIVERY } from '@millrace/client/internal'
 import type { Input, Node, SourceNode } from '../graph/node.ts'
 import { inputsOf, type SubTopology, type Topology } from '../graph/topology.ts'
 import { decodeTyped, encodeTyped } from '../json/typed-json.ts'
-import { Row, type StreamRecord } from '../row.ts'
+import { Row, type StreamRecord, Tombstone } from '../row.ts'
 import { orNothing } from '../steps/tables.ts'
 import { PARTLY_EMITTED, type StepError } from './step-error.ts'
 
@@ -16,7 +16,7 @@ export interface Redelivery extends Pick<StreamRecord, 'timestamp'> {
   /** See `addressOf`. If it is a source, that decodes the record again. */
   readonly node: string
   readonly input?: number
-  readonly row?: Omit<StreamRecord, 'timestamp'>
+  readonly row?: Omit<StreamRecord, 'timestamp'> & { readonly isTombstone?: true }
   /** The store of a table. The node gets the present value of the row's key, because an older one would undo it. */
   readonly table?: string
   /** Tells the failures of one record apart. */
@@ -110,13 +110,17 @@ export function planRedelivery(
   if (node.kind === 'source') return at(node)
   if (!(record instanceof Row)) return null
   const { key, value, headers } = record
+  const isTombstone = record instanceof Tombstone
   let [reader, index, from]: [Node, number, Node | undefined] = [node, side, named(node.inputs[side]?.node)]
   // The readers of an input must not see what steps have added to its record from other sources.
   const isPublic = sources.some(({ role }) => role !== 'repartition')
   if (from === undefined || !isTableChange(topology, from))
-    return isPublic && !isStateless(subTopology, from) && !sources.some((source) => isValueOf(source, input, value))
+    return isPublic &&
+      !isTombstone &&
+      !isStateless(subTopology, from) &&
+      !sources.some((source) => isValueOf(source, input, value))
       ? null
-      : { ...at(node), input: side, row: { key, value, headers } }
+      : { ...at(node), input: side, row: { key, value, headers, ...(isTombstone && { isTombstone }) } }
   while (
     from?.kind === 'step' &&
     (['map', 'filter'].includes(from.type) || (from.type === 'join' && !('by' in from.settings)))

@@ -2,6 +2,7 @@ import type { Format, FormatContext } from '@millrace/client'
 import type { Receive, SinkNode } from '../graph/node.ts'
 import { SmallJson } from '../json/small-json.ts'
 import { Row, Tombstone } from '../row.ts'
+import { isTrue } from '../steps/stateless.ts'
 import { encodeAsRead } from './as-read.ts'
 import { ADDED_TERMS, OLD_VALUE, REMOVED_TERMS, TOMBSTONE, withoutDescriptions } from './source.ts'
 import type { PendingWork } from './step-context.ts'
@@ -38,6 +39,7 @@ export function sinkOperator(given: SinkNode, to: Destination, pending: PendingW
   /** The queued rows. The first is waiting for its format to load, and the rest wait behind it. */
   let waiting: { readonly row: Row; readonly done: () => void }[] = []
   const receive = (row: Row): void => {
+    if (row.value === null && row instanceof Tombstone && !writesTombstone(node, row.key)) return
     if (row.isLost && node.role === 'topic') return
     const missing = waiting.length > 0 || !mayLoad ? undefined : prepare(node, row)
     if (missing === undefined && waiting.length === 0) return write(row)
@@ -59,6 +61,10 @@ export function sinkOperator(given: SinkNode, to: Destination, pending: PendingW
     for (const { done } of rows) done()
   }
   return receive
+}
+
+function writesTombstone({ tombstones }: SinkNode, key: unknown): boolean {
+  return typeof tombstones === 'function' ? isTrue(tombstones(key)) : tombstones !== 'skip'
 }
 
 function resultWriter(node: SinkNode, { send, limits, now }: Destination): (row: Row) => void {

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import type { ConsumedRecord } from '@millrace/client'
 import type { Receive } from '../graph/node.ts'
-import type { Row, StreamRecord } from '../row.ts'
+import { type Row, type StreamRecord, Tombstone } from '../row.ts'
 
 /** A record could not be decoded, processed or encoded. `cause` is the error of the user function or of the format. */
 export class StepError extends Error {
@@ -82,12 +82,13 @@ export class StepErrors {
 
   /**
    * Wraps a step's receiver so that errors are reported under that step's name. The errors do not propagate, so
-   * upstream steps continue as if the row had been accepted.
+   * upstream steps continue as if the row had been accepted. Tombstones go to `receiveTombstone` if there is one.
    */
-  guard(step: string, receive: Receive): Receive {
+  guard(step: string, receive: Receive, receiveTombstone: Receive = receive): Receive {
     return (row, input) => {
       try {
-        receive(row, input)
+        if (row.value === null && row instanceof Tombstone) receiveTombstone(row, input)
+        else receive(row, input)
       } catch (error) {
         this.fail(step, row, error, input)
       }

@@ -18,8 +18,9 @@ import { StepError, StepErrors } from './step-error.ts'
 import { StepTimers } from './step-timers.ts'
 import { type ReadCommitted, type Store, TaskStore } from './store.ts'
 import type { TaskHost, TaskOptions, TaskCommit } from './task-options.ts'
+import { tombstoneReceiver } from './tombstones.ts'
 import { NO_LIMITS, type TopicLimits } from './topic-limits.ts'
-import { forwarder, type Receivers, STEP_SUFFIX, stepWatermarks, withTombstones } from './wiring.ts'
+import { forwarder, type Receivers, STEP_SUFFIX, stepWatermarks } from './wiring.ts'
 
 /**
  * Runs one sub-topology for one partition. A task has no threads, promises or clocks of its own: `process` supplies
@@ -285,7 +286,7 @@ export class Task {
     const { errors, host } = this
     for (const { name } of options.subTopology.steps) this.stepCounters[name] = {}
     for (const node of options.subTopology.nodes.toReversed())
-      if (node.kind === 'step') receivers.set(node.name, errors.guard(node.name, this.step(node, receivers, options)))
+      if (node.kind === 'step') receivers.set(node.name, this.step(node, receivers, options))
       else if (node.kind === 'sink') {
         const send: TaskHost['send'] = (record) => {
           if (node.role !== 'topic') this.markers.set(node.topic, '')
@@ -354,7 +355,7 @@ export class Task {
     const timers: StepTimers = new StepTimers(node, { watermark, jobs, context, options })
     const receive = node.create(context)
     if (timers.isUsed) this.timers.unshift(timers)
-    return withTombstones(receive, node, { subTopology: options.subTopology, context })
+    return errors.guard(node.name, receive, tombstoneReceiver(node, options.subTopology, context))
   }
 
   private scan<K>(name: string, { host, pageSize = 256, sampleKeys }: TaskOptions): KeyScan<K> {

@@ -1,11 +1,10 @@
 // Connects the nodes of a task. Each node passes rows to the receive functions of its downstream nodes, and its
 // watermark feeds their watermarks.
-import type { Input, Node, Receive, StepNode } from '../graph/node.ts'
+import type { Input, Node, Receive } from '../graph/node.ts'
 import { hasTtl, inputsOf, type SubTopology, upstreamOfLookups } from '../graph/topology.ts'
-import { type Row, Tombstone } from '../row.ts'
+import type { Row } from '../row.ts'
 import { type ChannelTimes, restoredTime, StepWatermark, type Watermark } from './event-time.ts'
 import type { Source } from './source.ts'
-import type { StepContext } from './step-context.ts'
 import type { TaskOptions } from './task-options.ts'
 
 export type Receivers = ReadonlyMap<string, Receive>
@@ -75,27 +74,5 @@ export function forwarder({ nodes }: SubTopology, from: Input, receivers: Receiv
   return (row) => {
     // All but the last target receive a copy, because a user function may mutate the value.
     for (const [at, { receive, input }] of targets.entries()) receive(at < last ? row.copy() : row, input)
-  }
-}
-
-/** The step types that keep the key of each record, so that its tombstone applies to their results too. */
-const FORWARDING: ReadonlySet<string> = new Set(['map', 'flatMap', 'peek', 'lookup'])
-/** The step types that handle a `Tombstone` themselves. */
-const HANDLING: ReadonlySet<string> = new Set(['filter', 'branch', 'merge', 'table', 'mapAsync', 'predict'])
-
-/** Keeps the tombstones of streams away from a step's functions. A step that needs a value counts and drops them. */
-export function withTombstones(
-  receive: Receive,
-  step: StepNode,
-  { subTopology, context }: { readonly subTopology: SubTopology; readonly context: StepContext },
-): Receive {
-  if (HANDLING.has(step.type)) return receive
-  const used = subTopology.nodes.flatMap(inputsOf).filter(({ node }) => node === step.name)
-  const outputs = Array.from(new Set(used.map(({ output }) => output)), (output) => context.output(output))
-  return (row, input) => {
-    // On the right side of `asOf`, a tombstone ends the validity of its key's value.
-    if (row.value !== null || !(row instanceof Tombstone) || (step.type === 'asOf' && input === 1)) receive(row, input)
-    else if (!FORWARDING.has(step.type)) context.count('withoutValue')
-    else for (const emit of outputs) emit(row)
   }
 }

@@ -54,6 +54,31 @@ function accountedIds(run: Run, step: string): Set<string | undefined> {
   return new Set([...used, ...lateIds(run, step)])
 }
 
+/** Checks that each record and tombstone that a step must keep is in its results, is counted, or has failed. */
+function* vanishedRecords(run: Run, { name, data, nodes, keeps = [], within, makesEvents }: Flow): Generator<string> {
+  const [found, results] = [accountedIds(run, name), run.read(`out-${name}`)]
+  const isTable = 'changes' in (data as object)
+  const isPassed = ({ key, timestamp }: Result): boolean =>
+    results.some((own) => own.value === null && own.key === key && own.timestamp === timestamp)
+  const inputs = keeps.flatMap((input) => run.read(`out-${input.name}`))
+  const missing = {
+    records: inputs.filter(({ value }) => value !== null && !found.has(value.id)),
+    // A table emits no deletion of a key that it does not have.
+    tombstones: inputs.filter((input) => input.value === null && !isTable && !isPassed(input)),
+  }
+  const sum = (counter: string): number =>
+    nodes.reduce((all, node) => all + (run.worker.counters(node)[counter] ?? 0), 0)
+  const failed = run.refused.filter(({ step }) => nodes.includes(step))
+  const keyless = failed.filter(({ record }) => record?.key === null).length
+  const counted = {
+    records: keyless + (within ? 0 : sum('withoutPartner')),
+    tombstones: failed.length - keyless + (makesEvents ? sum('withoutValue') : 0),
+  }
+  for (const what of ['records', 'tombstones'] as const)
+    if (missing[what].length > counted[what])
+      yield `${name}: ${missing[what].length - counted[what]} ${what} vanish, as ${JSON.stringify(missing[what][0])}`
+}
+
 /** Finds the records that have a partner in a stream-stream join, although neither is late and no pair has them. */
 function* lostMatches(run: Run, { name, inputs, within }: Flow): Generator<string> {
   if (within === undefined) return
@@ -142,20 +167,33 @@ export const LAWS: Readonly<Record<string, Law>> = {
     const run = await new Run(program, { partitions: program.random.pick([1, 1, 3]) }).finish(input)
     for (const error of run.errors) yield `a valid record fails: ${error.message}`
     for (const flow of program.flows) {
-      const { name, keeps = [] } = flow
-      const found = accountedIds(run, name)
-      const missing = keeps
-        .flatMap((input) => run.read(`out-${input.name}`))
-        .filter(({ value }) => value !== null && !found.has(value.id))
-      const { late: _, withoutValue: __, withoutPartner = 0, ...skips } = run.worker.counters(name)
-      const failed = run.keyless.filter(({ step }) => step === name).length
-      const counted = Object.values(skips).reduce(
-        (sum, count) => sum + count,
-        failed + (flow.within ? 0 : withoutPartner),
-      )
-      if (missing.length > counted) yield `${name}: ${missing.length - counted} records vanish, as ${missing[0]?.text}`
+      yield* vanishedRecords(run, flow)
       yield* lostMatches(run, flow)
       yield* uncountedRecords(run, flow)
+    }
+    for (const { name, isTable } of program.topics) {
+      const sent = input.filter(({ topic, key }) => isTable && topic.name === name && key === null).length
+      const failed = run.refused.filter((error) => isTable && error.input?.topic === name && error.record?.key === null)
+      const steps = [name, `${name}-rows`]
+      const skipped = steps.reduce(
+        (sum, step) => sum + (isTable ? (run.worker.counters(step)['withoutKey'] ?? 0) : 0),
+        0,
+      )
+      if (failed.filter(({ step }) => steps.includes(step)).length + skipped !== sent)
+        yield `${name}: a record without a key vanishes`
+    }
+  },
+
+  async *'an output gets no tombstone of a key that it has never got'(program) {
+    for (const { name, data } of program.streams) data.to(`default-${name}`, undefined, { key: text })
+    const input = drawInput(program, { tombstones: 0.4 })
+    const isFirst = ({ topic, key }: Arrival, at: number): boolean =>
+      !input.slice(0, at).some((other) => other.topic === topic && other.key === key && other.value !== null)
+    const run = await new Run(program).finish(input.filter((one, at) => one.value !== null || !isFirst(one, at)))
+    for (const { name } of program.streams) {
+      const results = run.read(`default-${name}`)
+      for (const { key } of results)
+        if (results.every((other) => other.key !== key || other.value === null)) yield `${name} discloses ${key}`
     }
   },
 

@@ -1,7 +1,17 @@
 // The generator of the laws: one entry for each operator of the public API, which draws the operator's options.
 import { json, text } from '@millrace/client'
 import { aggregator, avg, collect, count, max, min, sum, type WindowOptions } from '../../src/index.ts'
-import { check, derive, type Flow, Program, type Rows, type Traits, type Value, type Values } from './program.ts'
+import {
+  check,
+  derive,
+  type Flow,
+  KEYLESS,
+  Program,
+  type Rows,
+  type Traits,
+  type Value,
+  type Values,
+} from './program.ts'
 
 const MONTH_MS = 30 * 86_400_000
 const TTL = { ttl: ['20s', MONTH_MS] } as const
@@ -62,7 +72,11 @@ function window(draw: (program: Program) => WindowOptions): Operator {
     const results = input.data.window(options).aggregate(name, aggregates, { emit })
     results.late.to(`late-${name}`, undefined, { key: text })
     const values = results.map((result, record) => ({ ...summary(result, record), of: (result as Partial<Value>).of }))
-    program.add(name, values as Values, [input], { keeps: isLong ? [] : [input], isTimed: emit === 'onClose' })
+    program.add(name, values as Values, [input], {
+      keeps: isLong ? [] : [input],
+      makesEvents: true,
+      isTimed: emit === 'onClose',
+    })
   }
 }
 
@@ -92,6 +106,10 @@ const OPERATORS: Readonly<Record<string, Operator>> = {
   branch: unary((stream, _, name) => {
     const { low, rest } = stream.branch({ low: (value) => check(name, value).x < 5 })
     return low.merge(rest)
+  }),
+  output: unary((stream, program, name) => {
+    stream.to(`copy-${name}`, undefined, program.some({ tombstones: ['forward', 'skip'] }))
+    return stream
   }),
   keyBy: unary((stream, _, name) => stream.keyBy(refOf(name))),
   keyByFormat: unary((stream, program, name) => stream.keyBy(refOf(name), { key: program.keyFormat() })),
@@ -137,7 +155,12 @@ const OPERATORS: Readonly<Record<string, Operator>> = {
     const joined = inputs[0].data.join(name, inputs[1].data, options, pair(name))
     joined.late.to(`late-${name}`, undefined, { key: text })
     const keeps = inputs.slice(0, JOIN.kind.indexOf(options.kind ?? 'inner'))
-    program.add(name, joined, inputs, { keeps, within: { before, after }, isTimed: keeps.length > 0 })
+    program.add(name, joined, inputs, {
+      keeps,
+      makesEvents: true,
+      within: { before, after },
+      isTimed: keeps.length > 0,
+    })
   },
   lookup(program, name) {
     const [left, right, options] = [program.stream(), program.table(), program.some({ ...LOOKUP, key: [refOf(name)] })]
@@ -145,7 +168,8 @@ const OPERATORS: Readonly<Record<string, Operator>> = {
     lookup(program, name, [left, right], (merge) => left.data.join(name, right.data, options, merge))
   },
   lookupGlobal(program, name) {
-    const [left, right] = [program.stream(), program.app.globalTable(...program.input('table'))]
+    const [left, [topic, formats]] = [program.stream(), program.input('table')]
+    const right = program.app.globalTable(topic, { ...formats, ...program.some(KEYLESS) })
     const options = { ...program.some(LOOKUP), key: refOf(name) }
     lookup(program, name, [left], (merge) => left.data.join(name, right, options, merge))
   },
@@ -172,7 +196,7 @@ const OPERATORS: Readonly<Record<string, Operator>> = {
       },
       onTimer: (_, { key, timestamp }) => [{ id: `${key}@${timestamp}`, ref: key, x: 1 }],
     })
-    const traits = { keeps: [input], ...expiring(ttl), isTimed: waitMs < MONTH_MS }
+    const traits = { keeps: [input], makesEvents: true, ...expiring(ttl), isTimed: waitMs < MONTH_MS }
     program.add(name, results.merge(results.outputs.side), [input], traits)
   },
   mapTable: ofTable((table, program, name) => {

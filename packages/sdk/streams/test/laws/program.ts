@@ -20,6 +20,8 @@ export interface Value {
 export interface Traits {
   /** The inputs of which every record must be accounted for. */
   readonly keeps?: readonly Flow[]
+  /** Whether the results are new events, so that the step may count a tombstone instead of passing it on. */
+  readonly makesEvents?: boolean
   /** The window of a stream-stream join. */
   readonly within?: { readonly before: number; readonly after: number }
   /** Whether watermarks or asynchronous calls decide when a result appears. */
@@ -34,6 +36,8 @@ export interface Flow<T = unknown> extends Traits {
   readonly name: string
   readonly data: T
   readonly inputs: readonly Flow[]
+  /** The names of the nodes that the flow has added. */
+  readonly nodes: readonly string[]
 }
 
 export type Values = Stream<string, Value>
@@ -44,6 +48,8 @@ export interface InputTopic {
   readonly key: Format<string>
   readonly isTable: boolean
 }
+
+export const KEYLESS = { keyless: ['fail', 'skip'] } as const
 
 const PREFIXED: PlainFormat<string> = {
   encode: (key) => text.encode(`#${key}`),
@@ -73,6 +79,7 @@ export class Program {
   readonly lines: string[] = []
   private readonly keyFormats: readonly Format<string>[]
   private count = 0
+  private nodeCount = 0
 
   constructor(seed: number) {
     this.random = new Random(seed)
@@ -147,7 +154,7 @@ export class Program {
       topic,
       this.app.table(topic, {
         ...formats,
-        ...this.some({ name: [`${topic}-rows`], partitioner: ['murmur2'] } as const),
+        ...this.some({ name: [`${topic}-rows`], partitioner: ['murmur2'], ...KEYLESS } as const),
       }),
       [],
     )
@@ -156,8 +163,19 @@ export class Program {
   add<T extends Values | Rows>(name: string, data: T, inputs: readonly Flow[], traits: Traits = {}): Flow<T> {
     const has = (trait: keyof Traits): boolean => [traits, ...inputs].some((flow) => flow[trait] === true)
     const isRacy = has('isRacy') || inputs.some(({ isTimed }) => isTimed)
-    const flow = { ...traits, name, data, inputs, isRacy, isTimed: has('isTimed'), hasHistory: has('hasHistory') }
-    data.to(`out-${name}`, undefined, { key: text })
+    const nodes = data.builder.nodes.slice(this.nodeCount).map((node) => node.name)
+    const flow = {
+      ...traits,
+      name,
+      data,
+      inputs,
+      nodes,
+      isRacy,
+      isTimed: has('isTimed'),
+      hasHistory: has('hasHistory'),
+    }
+    data.to(`out-${name}`, undefined, { key: text, ...(!('changes' in data) && { tombstones: 'forward' }) })
+    this.nodeCount = data.builder.nodes.length
     if ('changes' in data) this.tables.push(flow as Flow<Rows>)
     else this.streams.push(flow as Flow<Values>)
     this.lines.push(`${name}(${inputs.map((input) => input.name).join()});`)

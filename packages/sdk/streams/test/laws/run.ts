@@ -1,5 +1,6 @@
 import { MemoryWorker } from '../../src/driver/memory-worker.ts'
 import type { StepError } from '../../src/index.ts'
+import { Tombstone } from '../../src/row.ts'
 import { withSortedKeys } from '../../src/task/sorted-keys.ts'
 import type { InputTopic, Program, Value } from './program.ts'
 
@@ -51,17 +52,18 @@ export function drawInput(
 export class Run {
   readonly worker: MemoryWorker
   readonly errors: StepError[] = []
-  /** The errors of records without a key, which `errors` leaves out. */
-  readonly keyless: StepError[] = []
+  /** The errors of tombstones and of records without a key, which `errors` leaves out. */
+  readonly refused: StepError[] = []
   /** The buffers of which the input records are small parts, as they are of fetched batches. */
   readonly batches = new Set<ArrayBufferLike>()
   private readonly restarts: boolean
 
   constructor({ app }: Program, { partitions = 1, cacheBytes = 0, restarts = false } = {}) {
     const topology = withSortedKeys(app.topology())
-    const isKeyless = ({ record, message }: StepError): boolean =>
-      record?.key === null && message.includes('has no key')
-    const failed = (error: StepError): void => void (isKeyless(error) ? this.keyless : this.errors).push(error)
+    const isRefused = ({ record, message }: StepError): boolean =>
+      (record?.key === null && message.includes('has no key')) ||
+      (record instanceof Tombstone && message.includes('a tombstone has no value'))
+    const failed = (error: StepError): void => void (isRefused(error) ? this.refused : this.errors).push(error)
     this.worker = new MemoryWorker({
       topology,
       partitions,

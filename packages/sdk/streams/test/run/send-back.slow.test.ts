@@ -154,6 +154,27 @@ it('a dead letter waits for a version that has its step, and reaches no other', 
   await expect.poll(() => results(cluster)).toEqual([1])
 })
 
+it('a tombstone that has failed is still one when it is sent back', async () => {
+  await using cluster = await startCluster({ topics })
+  const run = (options: { tombstones?: 'forward' }) => {
+    const app = streams('app')
+    const positive = read(app).filter((value) => value > 0)
+    positive.toTable('latest')
+    positive.to('out', undefined, options)
+    return start(cluster, app, { onError: { deadLetter: 'dead' } })
+  }
+  await cluster.send('events', [{ key: 'ada', value: null }])
+  await using first = await run({})
+  await cluster.records('dead', { count: 1 })
+  await sendBack(cluster, 0)
+  await cluster.records('dead', { count: 2 })
+  await first.close()
+  expect(await cluster.records('out')).toEqual([])
+  await using _ = await run({ tombstones: 'forward' })
+  await sendBack(cluster, 1)
+  expect(await cluster.records('out', { count: 1 })).toMatchObject([{ key: 'ada', value: null }])
+})
+
 function* failLater(): Generator<number> {
   yield 1
   fail()

@@ -75,12 +75,14 @@ it('a record without a key passes a keyed step with keyBy or filter before it', 
   expect(['all', 'keyed'].map((step) => driver.store(step).entries().length)).toEqual([1, 0])
 })
 
-it('the table of a topic counts a record without a key', () => {
+it.each(['table', 'globalTable'] as const)('a record without a key fails in a %s, unless that skips it', (kind) => {
   const app = streams('missing')
-  app.table('rows', { value: text })
+  app[kind]('rows', { value: text })
+  app[kind]('lenient', { value: text, keyless: 'skip' })
   const driver = testDriver(app)
-  driver.topic('rows').send({ value: 'a' })
-  expect(driver.counters('rows')).toEqual({ withoutKey: 1 })
+  driver.topic('lenient').send({ value: 'a' })
+  expect(driver.counters('lenient')).toEqual({ withoutKey: 1 })
+  expect(() => driver.topic('rows').send({ value: 'a' })).toThrow("set keyless: 'skip'")
 })
 
 it('lists the available names when a test uses an unknown one', () => {
