@@ -1,5 +1,6 @@
 import type { Client, ConsumedRecord } from '@millrace/client'
 import type { Start, TaskOffsets } from '../resume/offset-metadata.ts'
+import type { MergeOrder } from './merge-order.ts'
 
 export interface InputPosition {
   readonly topic: string
@@ -29,6 +30,8 @@ export interface Feed {
   next(): Promise<readonly ConsumedRecord[] | undefined>
   /** Returns the offset after the delivered records and the transaction markers that follow them, if it is known. */
   position(): number | undefined
+  /** Returns how much was fetched for the last batch, if that is more than its records. */
+  lastBytes?(): number
   close(): void
 }
 
@@ -64,48 +67,69 @@ export function openFeed(
   }
 }
 
-/** A partition that a task reads, with the current batch and the next one being prefetched. */
+interface Batch {
+  readonly records: readonly ConsumedRecord[]
+  readonly arrivedAt: number
+}
+
+interface InputDeps {
+  readonly changed: () => void
+  readonly now: () => number
+  /** Set for a partition of a merged input, which is read as far ahead as the merge looks. */
+  readonly order?: MergeOrder | undefined
+}
+
+/** A partition that a task reads, with its fetched batches. */
 export class Input {
   readonly topic: string
   readonly partition: number
   /** The offset after the last processed record. */
   offset: number
+  /** The offset after the last fetched record. */
+  fetched: number
   /** How many batches have arrived. */
   batchCount = 0
-  /** When the current batch arrived. */
-  arrivedAt = 0
-  private readonly now: () => number
+  private readonly deps: InputDeps
   private readonly feed: Feed
-  private readonly changed: () => void
-  private records: readonly ConsumedRecord[] = []
+  private readonly batches: Batch[] = []
   private at = 0
+  private state: 'full' | 'fetching' | 'decoding keys' = 'full'
   private failure: { readonly error: unknown } | null = null
 
-  constructor(
-    feed: Feed,
-    { topic, partition, offset }: InputPosition,
-    changed: () => void,
-    now: () => number = () => 0,
-  ) {
-    this.now = now
+  constructor(feed: Feed, { topic, partition, offset }: InputPosition, deps: InputDeps) {
+    this.deps = deps
     this.topic = topic
     this.partition = partition
-    this.offset = offset
-    this.changed = changed
+    this.offset = this.fetched = offset
     this.feed = feed
     this.read()
   }
 
   /** The next record, if it is buffered. Throws if the partition cannot be read. */
   get head(): ConsumedRecord | undefined {
-    const record = this.records[this.at]
-    if (record === undefined && this.failure !== null) throw this.failure.error
-    return record
+    if (this.failure !== null) throw this.failure.error
+    return this.batches[0]?.records[this.at]
+  }
+
+  /** When the next record arrived. */
+  get arrivedAt(): number {
+    return this.batches[0]?.arrivedAt ?? 0
+  }
+
+  /** Whether enough records are buffered, so that no more are fetched. */
+  get isFull(): boolean {
+    return this.state === 'full'
   }
 
   consume(): void {
-    this.offset = (this.records[this.at++] as ConsumedRecord).offset + 1
-    if (this.at === this.records.length) this.read()
+    const { records } = this.batches[0] as Batch
+    this.offset = (records[this.at++] as ConsumedRecord).offset + 1
+    this.deps.order?.shift(this.partition)
+    if (this.at === records.length) {
+      this.batches.shift()
+      this.at = 0
+    }
+    if (this.state === 'full') this.read()
   }
 
   /**
@@ -113,29 +137,37 @@ export class Input {
    * a timer callback, when no batch is in flight from the consumer.
    */
   skipMarkers(): number {
-    if (this.head === undefined) this.offset = Math.max(this.offset, this.feed.position() ?? 0)
-    return this.offset
+    if (this.state === 'fetching') this.fetched = Math.max(this.fetched, this.feed.position() ?? 0)
+    if (this.head === undefined) this.offset = this.fetched
+    return this.fetched
   }
 
   close(): void {
     this.feed.close()
   }
 
-  /** Starts reading the next batch. It is called only when no record is buffered, so at most one read is pending. */
+  /** Starts reading the next batch, unless enough are buffered. */
   private read(): void {
+    const { order, changed } = this.deps
+    this.state = (order?.isFull(this.partition) ?? this.batches.length > 0) ? 'full' : 'fetching'
+    if (this.state === 'full') return
     void this.feed
       .next()
       .then((batch) => batch && this.receive(batch))
-      .then(this.changed, (error: unknown) => {
+      .then(changed, (error: unknown) => {
         this.failure = { error }
-        this.changed()
+        changed()
       })
   }
 
-  private receive(batch: readonly ConsumedRecord[]): void {
-    this.arrivedAt = this.now()
-    this.records = batch
-    this.at = 0
+  private async receive(records: readonly ConsumedRecord[]): Promise<void> {
+    const { order, now } = this.deps
+    this.state = 'decoding keys'
+    const arrivedAt = now()
+    order?.add(records, await order.keysOf(records), this.feed.lastBytes?.())
+    this.batches.push({ records, arrivedAt })
+    this.fetched = (records.at(-1) as ConsumedRecord).offset + 1
     this.batchCount++
+    this.read()
   }
 }

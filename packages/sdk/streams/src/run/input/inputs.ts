@@ -2,9 +2,10 @@ import { isRetriable, type Logger } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { eachPartition, Input, type InputPosition, openFeed } from './input.ts'
 import type { SharedReaders } from './shared-readers.ts'
-import { mergeTime } from './merged-partitions.ts'
+import { MergeOrder } from './merge-order.ts'
+import type { Topology } from '../../graph/topology.ts'
 import type { Placements } from '../partitions/placements.ts'
-import { isForeign, unreadPartition } from '../../task/merged-watermark.ts'
+import { unreadPartition } from '../../task/merged-watermark.ts'
 import { OutageWatch, type OutageWatchDeps } from '../outage-watch.ts'
 import type { World } from '../world.ts'
 
@@ -14,6 +15,7 @@ const RETRY_MS = 5
 
 export interface InputsDeps extends OutageWatchDeps {
   readonly client: Client
+  readonly topology: Pick<Topology, 'nodes'>
   readonly settings: OutageWatchDeps['settings'] & { readonly log: Logger }
   readonly watch: { readonly outage: Pick<OutageWatch, 'isRecent'> }
   readonly placements?: Pick<Placements, 'checkerOf'>
@@ -25,6 +27,7 @@ export interface InputsDeps extends OutageWatchDeps {
 interface TopicInputs {
   readonly start: InputPosition
   readonly inputs: readonly Input[]
+  readonly order: MergeOrder | undefined
 }
 
 /** The end offset of a partition, with the time of its request and the batch that each input had by then. */
@@ -95,18 +98,14 @@ export class Inputs {
       const { topic, partition: task, merged } = start
       const partitions = eachPartition(start)
       const share = { task, topicId: deps.progress?.topicIds[topic] ?? topic, size: partitions.length }
+      const order = merged?.task && new MergeOrder(deps.topology, topic, partitions.length)
       const inputs = partitions.map((position) => {
         const feed =
           (merged && this.readers?.feed(position, share)) ??
           openFeed(client, position, { check: deps.placements?.checkerOf(topic) })
-        return new Input(
-          feed,
-          position,
-          () => this.changed(),
-          () => world.now(),
-        )
+        return new Input(feed, position, { changed: () => this.changed(), now: () => world.now(), order })
       })
-      return { start, inputs }
+      return { start, inputs, order }
     })
     this.merged = new Set(this.topics.flatMap(({ start, inputs }) => (start.merged ? inputs : [])))
     this.all = this.topics.flatMap(({ inputs }) => inputs)
@@ -213,25 +212,25 @@ export class Inputs {
 
   /**
    * Like `heads`, for a task that reads several partitions of a topic. A key's previous record can be in any of them,
-   * so a record waits for all that were written before it arrived.
+   * so a record waits for all that were written before it arrived. The inputs read ahead meanwhile, so that one check of
+   * the end offsets covers all batches that have arrived by then.
    */
   private mergedHeads(): ConsumedRecord[] {
     const heads: ConsumedRecord[] = []
     let writtenBy = -Infinity
     const now = this.world.wallMs()
-    for (const { inputs } of this.topics) {
-      let [first, earliest]: [Input | undefined, number] = [undefined, Infinity]
-      for (const input of inputs) {
-        const { head } = input
-        const time = head === undefined ? Infinity : isForeign(head) ? -Infinity : mergeTime(head, now)
-        if (time < earliest) [first, earliest] = [input, time]
-      }
-      if (first === undefined) continue
-      heads.push(first.head as ConsumedRecord)
-      writtenBy = Math.max(writtenBy, this.writtenBy(first))
+    for (const { inputs, order } of this.topics) {
+      const head = order === undefined ? inputs[0]?.head : order.first(now)
+      if (head === undefined) continue
+      heads.push(head)
+      writtenBy = Math.max(writtenBy, this.writtenBy(inputs[order === undefined ? 0 : head.partition] as Input))
     }
-    if (heads.length === 0 || this.all.every((input) => input.head !== undefined || this.hasRead(input, writtenBy)))
-      return heads
+    let isReady = true
+    for (const input of this.all) {
+      const { head } = input
+      isReady &&= input.isFull || (head !== undefined && heads.includes(head)) || this.hasRead(input, writtenBy)
+    }
+    if (isReady || heads.length === 0) return heads
     if (!this.isFetchingEnds) void this.fetchEndOffsets(this.all)
     return []
   }
@@ -250,7 +249,7 @@ export class Inputs {
   private hasRead(input: Input, time: number): boolean {
     const awaited = this.awaited.get(input)
     return (
-      (this.readAsOf.get(input) ?? -Infinity) > time || (!!awaited && awaited.at > time && input.offset >= awaited.end)
+      (this.readAsOf.get(input) ?? -Infinity) > time || (!!awaited && awaited.at > time && input.fetched >= awaited.end)
     )
   }
 
@@ -287,8 +286,8 @@ export class Inputs {
     const awaited = this.awaited.get(input)
     if ((input.head ?? input).offset >= (this.backlogs.get(input)?.end ?? 0))
       this.backlogs.set(input, { end: check.end, at: this.world.now() })
-    if (input.offset >= check.end) return void this.awaited.delete(input)
-    if (awaited !== undefined && input.offset < awaited.end) return
+    if (input.fetched >= check.end) return void this.awaited.delete(input)
+    if (awaited !== undefined && input.fetched < awaited.end) return
     if (awaited !== undefined) this.passed.set(input, awaited)
     if (awaited !== undefined && this.isMerging) {
       this.readAsOf.set(input, Math.max(awaited.at, this.readAsOf.get(input) ?? 0))
@@ -314,29 +313,25 @@ export class Inputs {
       const isHeld = (input: Input): boolean => (this.heldSince.get(input) ?? Infinity) < limit
       // A merged input has to wait, because the hidden records can be older ones of the same keys.
       const isOverdue = (input: Input): boolean => isHeld(input) && !this.merged.has(input)
-      for (const input of inputs)
-        if (isHeld(input) && !isOverdue(input) && input.head === undefined) this.warnOfWait(input)
+      for (const input of inputs) if (isHeld(input) && !isOverdue(input) && !input.isFull) this.warnOfWait(input)
       const stable = inputs.some(isOverdue) ? await admin.partitionOffsets(partitions, 'last-stable') : ends
-      this.world.after(
-        inputs.some((input) => isHeld(input) && input.head === undefined) ? CHECKED_MS : RETRY_MS,
-        () => {
-          this.guard(() => {
-            const now = this.world.now()
-            for (const [at, input] of inputs.entries()) {
-              this.ends.set(input, ends[at] ?? 0)
-              if (input.skipMarkers() >= (ends[at] ?? Infinity)) this.heldSince.delete(input)
-              else if (!this.heldSince.has(input)) this.heldSince.set(input, now)
-              if (input.offset >= ((isOverdue(input) ? stable : ends)[at] ?? Infinity)) {
-                this.atEnd.set(input, now)
-                this.readAsOf.set(input, request.at)
-              }
-              if (typeof ends[at] === 'number') this.noteEnd(input, { ...request, end: ends[at] })
+      this.world.after(inputs.some((input) => isHeld(input) && !input.isFull) ? CHECKED_MS : RETRY_MS, () => {
+        this.guard(() => {
+          const now = this.world.now()
+          for (const [at, input] of inputs.entries()) {
+            this.ends.set(input, ends[at] ?? 0)
+            if (input.skipMarkers() >= (ends[at] ?? Infinity)) this.heldSince.delete(input)
+            else if (!this.heldSince.has(input)) this.heldSince.set(input, now)
+            if (input.fetched >= ((isOverdue(input) ? stable : ends)[at] ?? Infinity)) {
+              this.atEnd.set(input, now)
+              this.readAsOf.set(input, request.at)
             }
-          })
-          this.isFetchingEnds = false
-          this.changed()
-        },
-      )
+            if (typeof ends[at] === 'number') this.noteEnd(input, { ...request, end: ends[at] })
+          }
+        })
+        this.isFetchingEnds = false
+        this.changed()
+      })
     } catch (error) {
       this.isFetchingEnds = false
       if (!isRetriable(error)) this.failure = { error }
@@ -344,7 +339,7 @@ export class Inputs {
     }
   }
 
-  private warnOfWait({ topic, partition, offset }: Input): void {
+  private warnOfWait({ topic, partition, fetched: offset }: Input): void {
     if (this.warnedOf === `${topic} ${partition} ${offset}`) return
     this.warnedOf = `${topic} ${partition} ${offset}`
     this.log.warn({ topic, partition, offset }, 'the task waits for the records that an open transaction hides')

@@ -1,14 +1,17 @@
-import type { Assignment, Client, ConsumedRecord, Consumer } from '@millrace/client'
-import { MAX_AHEAD_MS } from '../../task/event-time.ts'
+import type { Assignment, ConsumedRecord, Consumer } from '@millrace/client'
 import { checkReached } from '../state/restore.ts'
 import type { Placements } from '../partitions/placements.ts'
-import type { World } from '../world.ts'
 import { eachPartition, type InputPosition } from './input.ts'
+import { Inputs, type InputsDeps } from './inputs.ts'
+import { MergeOrder } from './merge-order.ts'
 
 /** The prefetch budget, shared by all partitions. */
 const PREFETCH_BYTES = 32 << 20
 /** Limits the size of a merged batch, which is applied and written without yielding to the event loop. */
 const MAX_BATCH_RECORDS = 10_000
+const POLL_MS = 1_000
+
+type MergeDeps = Pick<InputsDeps, 'world' | 'client' | 'topology'>
 
 /** A partition that must be read at least up to the offset `end`. */
 export interface Backlog {
@@ -18,21 +21,19 @@ export interface Backlog {
 
 interface Cursor {
   readonly batches: AsyncIterator<readonly ConsumedRecord[]>
-  records: readonly ConsumedRecord[]
-  at: number
+  readonly partition: number
 }
 
 /**
- * Reads partitions to their ends, merging the partitions of a topic by timestamp. The order matters after partitions
- * were added: a key can then have its old value in one partition and its new value in another, and compaction removes
- * neither.
+ * Reads all partitions of topics to their ends, in the order of a merged input. A key can have its old value in one
+ * partition and its new value in another, and compaction removes neither.
  */
 export async function* readMerged(
-  { world, client }: { readonly world: World; readonly client: Client },
+  { world, client, topology }: MergeDeps,
   backlogs: readonly Backlog[],
   signal: AbortSignal,
 ): AsyncGenerator<readonly ConsumedRecord[]> {
-  for (const partitions of Map.groupBy(backlogs, ({ assignment }) => assignment.topic).values()) {
+  for (const [topic, partitions] of Map.groupBy(backlogs, ({ assignment }) => assignment.topic)) {
     if (signal.aborted) return
     const prefetchBytes = Math.ceil(PREFETCH_BYTES / partitions.length)
     const consumers = partitions.map((backlog) =>
@@ -41,15 +42,19 @@ export async function* readMerged(
     const close = (): void => consumers.forEach((consumer) => consumer.close())
     signal.addEventListener('abort', close)
     try {
-      const cursors = partitions.map((backlog, at) => ({
+      const order = new MergeOrder(topology, topic, partitions.length)
+      let open = partitions.map((backlog, at): Cursor => ({
+        partition: backlog.assignment.partition,
         batches: readBacklog(consumers[at] as Consumer, backlog, signal),
-        records: [],
-        at: 0,
       }))
-      // Also check the abort signal. An abort closes the consumers, and a closed consumer cannot be told apart from a
-      // consumer that has read its whole partition.
-      for (let open = await refill(cursors); open.length > 0 && !signal.aborted; open = await refill(open))
-        yield takeOldest(open, world.wallMs())
+      for (;;) {
+        open = await refill(order, open)
+        const taken = take(order, new Set(open.map(({ partition }) => partition)), world.wallMs())
+        // Also check the abort signal. An abort closes the consumers, and a closed consumer cannot be told apart from a
+        // consumer that has read its whole partition.
+        if (taken.length === 0 || signal.aborted) break
+        yield taken
+      }
     } finally {
       signal.removeEventListener('abort', close)
       close()
@@ -59,7 +64,7 @@ export async function* readMerged(
 
 /** Reads a task's records of a merged input from the beginning up to its position. */
 export async function* readProcessed(
-  deps: { readonly world: World; readonly client: Client; readonly placements: Pick<Placements, 'tasksOf'> },
+  deps: MergeDeps & { readonly placements: Pick<Placements, 'tasksOf'> },
   position: InputPosition,
   signal: AbortSignal,
 ): AsyncGenerator<readonly ConsumedRecord[]> {
@@ -82,32 +87,68 @@ async function* readBacklog(
   if (!signal.aborted) checkReached(consumer, assignment.topic, end)
 }
 
-/** Resolves with the cursors that have a next record. */
-async function refill(cursors: readonly Cursor[]): Promise<Cursor[]> {
-  const hasRecord = ({ records, at }: Cursor): boolean => at < records.length
-  const read = async (cursor: Cursor): Promise<void> => {
-    const { value, done } = await cursor.batches.next()
-    if (done !== true) [cursor.records, cursor.at] = [value, 0]
+/** Reads partitions as far as the merge looks ahead, and resolves with those that may have more records. */
+async function refill(order: MergeOrder, cursors: readonly Cursor[]): Promise<Cursor[]> {
+  const read = async (cursor: Cursor): Promise<Cursor[]> => {
+    while (!order.isFull(cursor.partition)) {
+      const { value, done } = await cursor.batches.next()
+      if (done === true) return []
+      order.add(value, await order.keysOf(value))
+    }
+    return [cursor]
   }
-  await Promise.all(cursors.filter((cursor) => !hasRecord(cursor)).map(read))
-  return cursors.filter(hasRecord)
+  return (await Promise.all(cursors.map(read))).flat()
+}
+
+/** Takes records until the batch is full, or one of the `open` partitions must be read further. */
+function take(order: MergeOrder, open: ReadonlySet<number>, now: number): ConsumedRecord[] {
+  const taken: ConsumedRecord[] = []
+  for (let record = order.first(now); record !== undefined; record = order.first(now)) {
+    const { partition } = record
+    order.shift(partition)
+    if (taken.push(record) === MAX_BATCH_RECORDS || (open.has(partition) && !order.isFull(partition))) break
+  }
+  return taken
 }
 
 /**
- * Returns the time by which a record is ordered among the partitions of its topic. A record with a timestamp far in the
- * future is taken immediately, because it would otherwise block the rest of its partition.
+ * Follows topics from the given offsets of all their partitions, in the order of a merged input. Each topic has its
+ * own `Inputs`, so that an open transaction or a missing leader holds back no other.
  */
-export function mergeTime({ timestamp }: ConsumedRecord, now: number): number {
-  return timestamp <= now + MAX_AHEAD_MS ? timestamp : -Infinity
-}
-
-/** Merges the cursors' buffered records in timestamp order, until the batch is full or a cursor runs out. */
-function takeOldest(cursors: readonly Cursor[], now: number): ConsumedRecord[] {
-  const nextTime = ({ records, at }: Cursor): number => mergeTime(records[at] as ConsumedRecord, now)
-  const taken: ConsumedRecord[] = []
-  for (;;) {
-    const oldest = cursors.reduce((a, b) => (nextTime(b) < nextTime(a) ? b : a))
-    taken.push(oldest.records[oldest.at++] as ConsumedRecord)
-    if (oldest.at === oldest.records.length || taken.length === MAX_BATCH_RECORDS) return taken
+export async function* followMerged(
+  deps: Omit<InputsDeps, 'watch'>,
+  starts: ReadonlyMap<string, readonly number[]>,
+  signal: AbortSignal,
+): AsyncGenerator<readonly ConsumedRecord[]> {
+  const all = Array.from(starts, ([topic, offsets]) => {
+    const merged = { task: { offsets, rewinds: [] }, starts: [], shown: new Map() }
+    const position = { topic, partition: 0, offset: offsets[0] ?? 0, ...(offsets.length > 1 && { merged }) }
+    return new Inputs({ ...deps, watch: { outage: { isRecent: false } } }, [position], deps.idleMs / 2)
+  })
+  const waits = new Map<Inputs, Promise<unknown>>()
+  const wake = (): void => all.forEach((inputs) => inputs.changed())
+  signal.addEventListener('abort', wake)
+  try {
+    while (!signal.aborted) {
+      for (const inputs of all) {
+        if (waits.has(inputs)) continue
+        const taken: ConsumedRecord[] = []
+        for (let [head] = inputs.heads(); head && taken.length < MAX_BATCH_RECORDS; [head] = inputs.heads()) {
+          inputs.consume(head)
+          taken.push(head)
+        }
+        if (taken.length > 0) yield taken
+        if (taken.length === MAX_BATCH_RECORDS) inputs.changed()
+        waits.set(
+          inputs,
+          inputs.wait(POLL_MS).then(() => waits.delete(inputs)),
+        )
+      }
+      if (waits.size === all.length) await Promise.race(waits.values())
+    }
+  } finally {
+    signal.removeEventListener('abort', wake)
+    wake()
+    for (const inputs of all) inputs.close()
   }
 }

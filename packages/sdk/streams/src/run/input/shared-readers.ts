@@ -7,11 +7,10 @@ import type { ForeignRecord } from '../../task/merged-watermark.ts'
 import { coalesce } from '../coalesce.ts'
 import type { World } from '../world.ts'
 import { type Feed, type InputPosition, openFeed } from './input.ts'
+import { sizeOf } from './merge-order.ts'
 
 /** How much the readers of all partitions of a topic keep for slower tasks. Each keeps at least one batch. */
 const WINDOW_BYTES = 32 << 20
-/** The approximate memory of a record without its key, value and headers. */
-const RECORD_BYTES = 100
 /**
  * How long a new reader also keeps the batches that all its tasks have taken, for the tasks that are still starting.
  */
@@ -53,6 +52,7 @@ export class SharedReaders {
     const readers = getOrInsert(this.readers, `${topicId} ${position.partition}`, () => new Set())
     const cursor = { offset: position.offset }
     let [reader, isClosed]: [Reader | undefined, boolean] = [undefined, false]
+    let lastBytes = 0
     const use = (next: Reader | undefined): void => {
       if (next === reader) return
       if (reader?.leave(cursor) === 0) readers.delete(reader)
@@ -70,11 +70,13 @@ export class SharedReaders {
         const batch = await chosen.batchAt(offset)
         if (batch === undefined) return undefined
         cursor.offset = batch.end
+        lastBytes = batch.bytes
         const own = batch.byTask.get(task) ?? []
         const records = (own[0]?.offset ?? offset) < offset ? own.filter((record) => record.offset >= offset) : own
         return records.at(-1)?.offset === batch.end - 1 ? records : [...records, batch.foreign]
       },
       position: () => reader?.positionAfter(cursor.offset),
+      lastBytes: () => lastBytes,
       close: () => {
         isClosed = true
         use(undefined)
@@ -176,13 +178,12 @@ class Reader {
 }
 
 function divide(records: readonly ConsumedRecord[], tasks: readonly number[], now: number): Batch {
-  let [bytes, latest]: [number, ConsumedRecord | undefined] = [0, undefined]
+  let latest: ConsumedRecord | undefined
   for (const record of records) {
-    const { key, value, headers, timestamp } = record
-    bytes += RECORD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
-    for (const header of headers) bytes += header.value?.length ?? 0
+    const { value, timestamp } = record
     if (value !== null && timestamp >= (latest?.timestamp ?? -1) && isPlausible(timestamp, now)) latest = record
   }
+  const bytes = sizeOf(records)
   const { topic, partition, offset } = records.at(-1) as ConsumedRecord
   const { value = null, timestamp = -1, headers = [] } = latest ?? {}
   const foreign = { topic, partition, offset, key: null, value, timestamp, headers, isForeign: true } as const

@@ -1,13 +1,13 @@
 import { EventEmitter, once } from 'node:events'
 import { join } from 'node:path'
-import { ErrorCode, isRetriable, partitionKey, undeleteCount } from '@millrace/base'
+import { ErrorCode, getOrInsert, isRetriable, partitionKey, undeleteCount } from '@millrace/base'
 import { type ConsumedRecord, KafkaError } from '@millrace/client'
 import { sleep } from '@millrace/client/internal'
 import { DELETE_RETENTION_MS } from '../../graph/describe.ts'
 import { preparation } from '../../task/source.ts'
 import type { Store } from '../../task/store.ts'
 import { Task } from '../../task/task.ts'
-import { type Backlog, readMerged } from '../input/merged-partitions.ts'
+import { type Backlog, followMerged, readMerged } from '../input/merged-partitions.ts'
 import { restoreCounts, predatesRestore } from '../resume/restore-counts.ts'
 import { isTooOld, tombstoneRetentionMs } from './restore.ts'
 import { SUFFIX_SEPARATOR, State } from './state.ts'
@@ -199,14 +199,13 @@ export class GlobalTables {
 
   /** Applies new records until the tables are next due to be checked against their topics. */
   private async tail(backlogs: readonly Backlog[]): Promise<void> {
-    const { world, client } = this.deps
+    const { world, client, topology, settings, idleMs } = this.deps
     const { offsets, completeAt } = this.state.position
     const { signal } = this.restarting
     if (signal.aborted) return
-    const assign = backlogs.map(({ assignment }) => {
-      const offset = offsets[partitionKey(assignment)]
-      return offset === undefined ? assignment : { ...assignment, from: { offset } }
-    })
+    const starts = new Map<string, number[]>()
+    for (const { assignment, end } of backlogs)
+      getOrInsert(starts, assignment.topic, () => []).push(offsets[partitionKey(assignment)] ?? end)
     const dueMs = world.now() + Math.min(COMPARE_MS, this.retentionMs / 4)
     const watch = (): void => {
       if (world.now() >= dueMs || this.isUndeleted) this.restarting.abort()
@@ -214,7 +213,8 @@ export class GlobalTables {
     }
     let timer = world.after(WATCH_MS, watch)
     try {
-      await this.apply(client.consumer({ assign, signal }).batches(), completeAt, this.retentionMs)
+      const batches = followMerged({ world, client, topology, settings, idleMs }, starts, signal)
+      await this.apply(batches, completeAt, this.retentionMs)
     } finally {
       timer.cancel()
     }
@@ -310,8 +310,8 @@ export class GlobalTables {
 
   /**
    * If partitions were added, rewinds to the offsets that the last `catchUp` reached, so that the later records are
-   * reapplied in timestamp order. Adding partitions moves keys to other partitions, including existing ones. `tail`
-   * does not order records across partitions, so it may have applied a key's old value after its new value.
+   * reapplied in timestamp order. `tail` has not read the added partitions, so it may have applied values that
+   * are newer than those in them.
    */
   private async rewindIfGrown(partitions: readonly string[]): Promise<void> {
     const { offsets } = this.state.position

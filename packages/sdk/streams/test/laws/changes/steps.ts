@@ -343,8 +343,8 @@ export function appOf(name: string, prefix: string, steps: readonly Step[], code
     kindOf(step)
       .build({ ...step, ...codecs, prefix, input, stream, table, global, keyOf })
       .map((result, record): Result => ({ ...result, key: idOf(record.key) }))
-      .keyBy(() => step.name)
-      .to(`${name}.out`)
+      // With `keyBy`, one task would read each input.
+      .to(`${name}.out`, undefined, { key: { encode: () => text.encode(step.name), decode: () => keyOf(0) } })
   }
   return app
 }

@@ -21,6 +21,7 @@ export const PARTITIONERS = ['murmur2', 'crc32', 'kafkajs-legacy', 'none'] as co
 export const SPELLINGS = ['compact', 'spaced', 'reversed'] as const
 export const KEYS = Array.from({ length: 12 }, (_, at) => at + 1)
 const START = Date.UTC(2026, 0, 1)
+const SKEW_MS = 250
 /** Longer than the default `idle` timeout. */
 const OPEN_TRANSACTION_MS = 12_000
 
@@ -154,7 +155,8 @@ export class Traffic implements AsyncDisposable {
   private record(producer: Producer, key: number, ref: number): Entry {
     const [{ history, random }, { topic }] = [this, producer]
     const fact = { key, ref, seq: ++this.seq, amount: random.int(1, 500) }
-    const time = this.now
+    // Each key has a clock of its own, which leaves the partitions unsorted.
+    const time = this.now + (key % 4) * SKEW_MS
     // A row that comes and goes within a round would leave no result that shows that both changes were processed.
     const isDeleted = random.chance(0.2) && !isStream(topic) && !this.written.has(`${topic}/${key}`)
     this.written.add(`${topic}/${key}`)

@@ -7,6 +7,7 @@ import { LOG } from '../application.ts'
 
 const DEPS = {
   world: PROCESS,
+  topology: { nodes: [] },
   settings: { clock: null, log: LOG },
   idleMs: 400,
   watch: { outage: { isRecent: false } },

@@ -7,6 +7,7 @@ import { PROCESS } from '../../../src/run/process-world.ts'
 import { isForeign } from '../../../src/task/merged-watermark.ts'
 import { Random } from '../../model/random.ts'
 import { LOG } from '../application.ts'
+import { collecting } from '../partitions/counting.ts'
 import { startCluster } from '../workers.ts'
 
 const TASKS = [0, 1, 2]
@@ -71,7 +72,11 @@ it('waits only a few times for an idle partition while it reads a backlog of sma
   const deps = { world: PROCESS, client, settings: { clock: null, log: LOG }, watch: { outage: { isRecent: false } } }
   const merged = { task: { offsets: [0, 0], rewinds: [0, 0] }, starts: [], shown: new Map() }
   const position = { topic: 'events', partition: 0, offset: 0, merged }
-  const inputs = new Inputs({ ...deps, idleMs: 60_000, shared: { readers } }, [position], 60_000)
+  const inputs = new Inputs(
+    { ...deps, topology: collecting().topology(), idleMs: 60_000, shared: { readers } },
+    [position],
+    60_000,
+  )
   // A task that keeps pace makes the reader take each record as a batch of its own.
   const faster = readers.feed(position, { task: 1, topicId: 'events', size: 2 })
   for (let batch = 0; batch < 100; batch++) {

@@ -1,0 +1,142 @@
+// Merges the partitions of a topic so that each partition keeps its order, and a key's records in different partitions
+// follow their timestamps. Comparing the next records is not enough, because producers leave partitions unsorted: with
+// [x at 5, k at 0] and [k at 2], the lowest next record is the newer one of k.
+import { getOrInsert } from '@millrace/base'
+import type { ConsumedRecord } from '@millrace/client'
+import type { SourceNode } from '../../graph/node.ts'
+import type { Topology } from '../../graph/topology.ts'
+import { MAX_AHEAD_MS } from '../../task/event-time.ts'
+import { latin1 } from '../../task/keys.ts'
+import { isForeign } from '../../task/merged-watermark.ts'
+import { canonicalEncoding, KeyEncoder } from '../partitions/key-encoder.ts'
+
+/** How far the merge looks ahead in one partition, and in all of them together. */
+const LOOKAHEAD_BYTES = { partition: 1 << 20, topic: 32 << 20 }
+/** The approximate memory of a record without its key, value and headers. */
+const RECORD_BYTES = 100
+
+interface Entry {
+  readonly record: ConsumedRecord
+  /** How much of the partition was added before this record. */
+  readonly position: number
+  /** For each partition that has the key, its next record there. All entries of a key share the list. */
+  readonly rivals: Entry[]
+  readonly key: string | null
+  next: Entry | undefined
+  nextOfKey: Entry | undefined
+  /** The last record of the key in the partition. It is valid while this entry is in `rivals`. */
+  lastOfKey: Entry | undefined
+}
+
+interface Queue {
+  first: Entry | undefined
+  last: Entry | undefined
+  /** How much of the partition was added. */
+  position: number
+}
+
+export function sizeOf(records: readonly ConsumedRecord[]): number {
+  let bytes = 0
+  for (const { key, value, headers } of records) {
+    bytes += RECORD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
+    for (const header of headers) bytes += header.value?.length ?? 0
+  }
+  return bytes
+}
+
+/** The fetched records of all partitions of a topic. */
+export class MergeOrder {
+  private readonly source: SourceNode
+  private readonly queues: readonly Queue[]
+  private readonly lookaheadBytes: number
+  private readonly keys = new Map<string, Entry[]>()
+  private encoder: KeyEncoder | undefined
+
+  constructor({ nodes }: Pick<Topology, 'nodes'>, topic: string, partitions: number) {
+    this.source = nodes.find((node) => node.kind === 'source' && node.topic === topic) as SourceNode
+    this.queues = Array.from({ length: partitions }, () => ({ first: undefined, last: undefined, position: 0 }))
+    this.lookaheadBytes = Math.min(LOOKAHEAD_BYTES.partition, LOOKAHEAD_BYTES.topic / partitions)
+  }
+
+  /** Resolves with the bytes in which equal keys are equal, for `add`. */
+  async keysOf(records: readonly ConsumedRecord[]): Promise<(Uint8Array | null)[]> {
+    this.encoder ??= await KeyEncoder.load(this.source, canonicalEncoding(this.source.key))
+    return this.encoder.ofRecords(records)
+  }
+
+  /** Appends a batch of one partition, for which `bytes` were fetched. */
+  add(records: readonly ConsumedRecord[], keys: readonly (Uint8Array | null)[], bytes = sizeOf(records)): void {
+    for (const [at, record] of records.entries()) {
+      const queue = this.queues[record.partition] as Queue
+      const key = keys[at] ? latin1(keys[at]) : null
+      const rivals = key === null ? [] : getOrInsert(this.keys, key, () => [])
+      const { position } = queue
+      const entry: Entry = {
+        record,
+        position,
+        rivals,
+        key,
+        next: undefined,
+        nextOfKey: undefined,
+        lastOfKey: undefined,
+      }
+      const own = rivals.find((rival) => rival.record.partition === record.partition)
+      if (own === undefined) rivals.push(entry)
+      else {
+        const last = own.lastOfKey ?? own
+        last.nextOfKey = entry
+        own.lastOfKey = entry
+      }
+      if (queue.last === undefined) queue.first = entry
+      else queue.last.next = entry
+      queue.last = entry
+      queue.position += bytes / records.length
+    }
+  }
+
+  /** Whether enough of a partition is fetched to choose a record without seeing the rest of it. */
+  isFull(partition: number): boolean {
+    const { first, position } = this.queues[partition] as Queue
+    return first !== undefined && position - first.position >= this.lookaheadBytes
+  }
+
+  /**
+   * Returns the oldest of the partitions' next records, preferring those whose key has no older record elsewhere. If
+   * none is such, the two orders contradict each other, and that of the partitions wins.
+   */
+  first(now: number): ConsumedRecord | undefined {
+    let best: ConsumedRecord | undefined
+    let bestTime = Infinity
+    let isBestFree = false
+    for (const { first: entry } of this.queues) {
+      if (entry === undefined) continue
+      const { record, rivals } = entry
+      // A timestamp far in the future would block the rest of its partition.
+      const time = isForeign(record) || record.timestamp > now + MAX_AHEAD_MS ? -Infinity : record.timestamp
+      const isFree = rivals.length === 1 || !rivals.some((rival) => precedes(rival.record, record))
+      if (isFree === isBestFree ? time >= bestTime : isBestFree) continue
+      best = record
+      bestTime = time
+      isBestFree = isFree
+    }
+    return best
+  }
+
+  /** Removes the next record of a partition. */
+  shift(partition: number): void {
+    const queue = this.queues[partition] as Queue
+    const entry = queue.first as Entry
+    const { rivals, key, next, nextOfKey } = entry
+    queue.first = next
+    if (next === undefined) queue.last = undefined
+    if (nextOfKey !== undefined) {
+      nextOfKey.lastOfKey = entry.lastOfKey
+      rivals[rivals.indexOf(entry)] = nextOfKey
+    } else if (rivals.length > 1) rivals.splice(rivals.indexOf(entry), 1)
+    else if (key !== null) this.keys.delete(key)
+  }
+}
+
+function precedes(a: ConsumedRecord, b: ConsumedRecord): boolean {
+  return a.timestamp < b.timestamp || (a.timestamp === b.timestamp && a.partition < b.partition)
+}
