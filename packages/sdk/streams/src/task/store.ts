@@ -181,6 +181,7 @@ export class TaskStore<K, V> implements Store<K, V> {
   private readonly freezes: boolean
   private readonly limits: () => TopicLimits
   private readonly checks: boolean
+  private readonly keepsTypes: boolean
   private readonly partialMark: StoreSpec<K, V>['partialMark']
   private recent = new Entries<K, V>()
   private older = new Entries<K, V>()
@@ -201,6 +202,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     this.freezes = freezes
     this.limits = limits
     this.checks = checks
+    this.keepsTypes = keepsTypes(this.spec.value)
     this.partialMark = options.mayRepeat === true ? spec.partialMark : undefined
     this.context = { key: { topic, part: 'key' }, value: { topic, part: 'value' } }
   }
@@ -371,7 +373,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     const size = key.length + (bytes?.length ?? 0) + (rowHeaders?.length ?? 0)
     const problem = sizeRefusal(this.limits(), size + INTERNAL_BYTES)
     if (problem !== null) throw new RefusedError(`the value in the state store ${store} ${problem}`)
-    if (bytes !== null && !keepsTypes(format) && mayLoseType(value)) this.checkTypes(value, bytes)
+    if (bytes !== null && !this.keepsTypes && mayLoseType(value)) this.checkTypes(value, bytes)
     const order = writeOrder === 'around' ? (bytes === null ? 'last' : 'first') : writeOrder
     return { store, key, value: bytes, timestamp, order, rowHeaders }
   }
