@@ -69,7 +69,7 @@ function isOutput({ role, isTable }: SinkNode): boolean {
   return role === 'topic' && isTable !== true
 }
 
-function refusing(step: StepNode): StepNode {
+function refusing(step: Extract<Node, StepNode>): StepNode {
   const way = step.detour ? 'join a table of the stream, or a global table' : 'group a table of the stream'
   return {
     ...step,

@@ -23,6 +23,7 @@ it('an input behind an open transaction stays unread after the others have stopp
     world: PROCESS,
     client,
     settings: { clock: null, log: LOG },
+    topology: { nodes: [] },
     idleMs: 100,
     watch: { outage: { isRecent: false } },
   }

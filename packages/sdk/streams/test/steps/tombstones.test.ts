@@ -24,7 +24,7 @@ const KEEPING: Readonly<Record<string, Step>> = {
   'repartition and map': (orders) => orders.repartition('moved').map(total),
   'a left join': (orders, app) => orders.join('priced', app.table('prices'), { kind: 'left' }, total),
   'a left join with a global table': (orders, app) =>
-    orders.join('priced', app.globalTable('prices'), { kind: 'left', key: (order) => `${order.total}` }, total),
+    orders.join('priced', app.globalTable('prices'), { kind: 'left', key: (order: Order) => `${order.total}` }, total),
   'a left asOf': (orders, app) => orders.asOf('priced', app.table('prices'), { ...KEEP, kind: 'left' }, total),
   'an asOf that holds its records back': (orders, app) =>
     orders.asOf('priced', app.stream('prices').repartition('moved'), { ...KEEP, kind: 'left' }, total),
@@ -125,9 +125,21 @@ it.each<[string, (orders: Orders) => { to(topic: string): void }]>([
 ])('a tombstone is no event for %s, and harms no step before it', async (_, step) => {
   const direct = await run((orders) => step(orders.filter(isPaid)).to('out'))
   expect(direct.driver.counters('step')['withoutValue']).toBeGreaterThanOrEqual(2)
-  const rekeyed = await run((orders) => step(orders.keyBy(() => 'all')).to('out'))
+  const rekeyed = await run((orders) => step(orders.keyBy(() => 'all') as Orders).to('out'))
   expect(rekeyed.driver.counters('keyBy 1')).toEqual({ withoutValue: 2 })
   expect([...direct.errors, ...rekeyed.errors]).toEqual([])
+})
+
+it('a table of the stream applies deletions under another key', async () => {
+  const { driver, errors } = await run((orders, app) => {
+    const table = orders.toTable('latest')
+    table.groupBy(() => 'all').aggregate('counts', { n: count() })
+    table
+      .join('priced', app.table('prices'), { key: () => 'ada' }, total)
+      .changes()
+      .toTable('joined')
+  })
+  expect([driver.store('counts').get('all'), driver.store('joined').entries(), errors]).toEqual([{ n: 0 }, [], []])
 })
 
 it('a stream can skip its tombstones', async () => {
