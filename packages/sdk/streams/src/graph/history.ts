@@ -37,6 +37,8 @@ export const NO_HISTORY: History = { since: {}, dropped: {}, readers: {}, former
 
 /** The most recently started version of an application. */
 export interface StoredVersion {
+  /** The key with which the application signs the headers of its dead letters. All its versions share it. */
+  readonly secret?: string
   readonly description: Description
   readonly history: History
 }

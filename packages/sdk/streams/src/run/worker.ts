@@ -23,6 +23,7 @@ import { Rollout } from './versions/rollout.ts'
 import { Standby, Standbys } from './state/standby.ts'
 import { prepareSchemas } from './versions/schema-check.ts'
 import {
+  agreeOnSecret,
   checkNames,
   checkTopology,
   storeAgain,
@@ -65,13 +66,15 @@ export async function startWorker(
     })
     const placements = new Placements({ world, client, topology: versions.topology, settings })
     const counts = await placements.adopt(plan)
+    const proposal = settings.deadLetterTopic === null ? null : { id: world.uuid(), secret: world.uuid() }
+    const secret = await agreeOnSecret(client, given.name, proposal)
     await storeSchemas()
     await completeConfigs(client, versions.topology, settings.log)
     await checkTableAccess(client, given, settings.log)
     const directory = resolveStateDir(settings, given.name)
     await world.disk.mkdir(directory)
     const copies = await StateCleaner.open({ world, log: settings.log }, directory)
-    worker = new Worker({ ...versions, world, client, release, counts, placements, settings, idleMs }, copies)
+    worker = new Worker({ ...versions, world, client, release, counts, placements, settings, secret, idleMs }, copies)
     await worker.join()
     return worker
   } catch (error) {
@@ -323,7 +326,7 @@ export class Worker implements AsyncDisposable {
 
   /** Called when an input has got partitions or a placement, or the cluster was restored from a backup. */
   private async adapt(change: 'grown' | 'restored'): Promise<void> {
-    const { client, topology, counts, placements, settings } = this.deps
+    const { world, client, topology, counts, placements, settings, secret } = this.deps
     const failed = (error: Error): never => {
       if (!isRetriable(error) && this.closing === null) this.fail(error)
       throw error
@@ -339,7 +342,10 @@ export class Worker implements AsyncDisposable {
     const stored = (await storedVersion(client, topology.name).catch(failed))?.description
     const plan = await planPlacements(this.deps, withProposal(stored?.placements ?? {}, placements.all)).catch(failed)
     await prepareTopics(client, topology, settings, { stored, plan }).catch(failed)
-    if (change === 'restored') await storeAgain(client, this.deps).catch(failed)
+    if (change === 'restored') {
+      await storeAgain(client, this.deps).catch(failed)
+      if (secret) await agreeOnSecret(client, topology.name, { id: world.uuid(), secret }).catch(failed)
+    }
     if (this.closing !== null) return
     for (const [topic, count] of await placements.adopt(plan).catch(failed)) counts.set(topic, count)
     this.shared = this.createShared()

@@ -24,22 +24,22 @@ const UNKNOWN = new OldValue(
 
 /** Passes the dead letters that were sent back to the steps that they name. They do not move a watermark. */
 export class Redeliveries {
-  private readonly options: Pick<TaskOptions, 'application' | 'subTopology'>
+  private readonly options: Pick<TaskOptions, 'application' | 'subTopology' | 'secret'>
   private readonly deps: RedeliveriesDeps
 
-  constructor(options: Pick<TaskOptions, 'application' | 'subTopology'>, deps: RedeliveriesDeps) {
+  constructor(options: Pick<TaskOptions, 'application' | 'subTopology' | 'secret'>, deps: RedeliveriesDeps) {
     this.options = options
     this.deps = deps
   }
 
   /** Returns false if the record is an ordinary one. */
   receive(record: ConsumedRecord): boolean {
-    const { application, subTopology } = this.options
+    const { subTopology } = this.options
     const source = subTopology.sources.find(({ topic, role }) => topic === record.topic && role !== 'global')
     if (source === undefined || isForeign(record)) return false
     let deliveries: (() => void)[]
     try {
-      deliveries = readRedeliveries(record, application).map((redelivery) => this.prepare(redelivery, record))
+      deliveries = readRedeliveries(record, this.options).map((redelivery) => this.prepare(redelivery, record))
     } catch (error) {
       this.deps.errors.fail(source.name, null, new Undeliverable((error as Error).message))
       return true

@@ -1,5 +1,6 @@
 // A dead letter that is sent back must reach the step that failed, and no step that has already handled it. Unless the
 // record has had no other effect, its dead letter therefore has a header for each failure, with the step and its row.
+import { createHmac, timingSafeEqual } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import type { ConsumedRecord, RecordHeader } from '@millrace/client'
 import { REDELIVERY } from '@millrace/client/internal'
@@ -46,8 +47,16 @@ const TABLE_CHANGES: ReadonlySet<string> = new Set([
   'copy',
 ])
 
-export function redeliveryHeader(redelivery: Redelivery): RecordHeader {
-  return { key: REDELIVERY, value: encodeTyped(redelivery) }
+const SIGNATURE_BYTES = 43
+
+/** Any producer of an input can set a header, so the application signs its own. */
+export function redeliveryHeader(redelivery: Redelivery, secret: string): RecordHeader {
+  const content = encodeTyped(redelivery)
+  return { key: REDELIVERY, value: Buffer.concat([sign(content, secret), content]) }
+}
+
+function sign(content: Uint8Array, secret: string): Buffer {
+  return Buffer.from(createHmac('sha256', secret).update(content).digest('base64url'))
 }
 
 /** A record that was sent back has reached none of the steps that it names. */
@@ -55,12 +64,21 @@ export class Undeliverable extends Error {
   override readonly name = 'Undeliverable'
 }
 
-/** Returns what a record's headers say to this application. */
-export function readRedeliveries({ headers }: ConsumedRecord, application: string): Redelivery[] {
-  const all = headers.flatMap(({ key, value }) =>
-    key === REDELIVERY && value ? [decodeTyped(value) as Redelivery] : [],
-  )
-  return all.filter((redelivery) => redelivery.application === application)
+/** Returns what a record's headers say to this application. Throws unless it has written them itself. */
+export function readRedeliveries(
+  { headers }: ConsumedRecord,
+  { application, secret }: { readonly application: string; readonly secret?: string | undefined },
+): Redelivery[] {
+  return headers.flatMap(({ key, value }) => {
+    if (key !== REDELIVERY || value === null) return []
+    const [signature, content] = [value.subarray(0, SIGNATURE_BYTES), value.subarray(SIGNATURE_BYTES)]
+    const redelivery = orNothing(() => decodeTyped(content) as Redelivery).value
+    if (redelivery?.application !== application) return []
+    if (secret !== undefined && timingSafeEqual(signature, sign(content, secret))) return redelivery
+    throw new Error(
+      `the header ${REDELIVERY} is not from a dead letter of ${application}, or is from before its reset. To process the record in all steps, write it without that header.`,
+    )
+  })
 }
 
 export function withoutRedelivery(headers: readonly RecordHeader[]): readonly RecordHeader[] {

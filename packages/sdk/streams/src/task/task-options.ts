@@ -97,6 +97,8 @@ export interface TaskOptions {
   readonly trustsTimestamps?: boolean
   /** For each repartition topic that the sub-topology reads: the ids of the tasks that write to it. */
   readonly writers: Readonly<Record<string, readonly string[]>>
+  /** See `StoredVersion.secret`. */
+  readonly secret?: string | undefined
   /** Follows the task's ID in its watermark markers. See `Placements.markerSuffix`. */
   readonly markerSuffix?: string
   /** The partition count of each input topic of which the task reads all partitions. */

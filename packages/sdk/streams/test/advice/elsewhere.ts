@@ -1,7 +1,12 @@
 /** For each piece of advice that another test follows, the beginning of that test's name. */
 export const FOLLOWED_ELSEWHERE: Readonly<Record<string, string>> = {
   'Write each of these keys to the topic again': 'deletes no row that retention may have removed',
-  'Give the new step the records of X': 'a new join with a table of %i partitions makes no record late',
+  'To apply deletions': 'a table of the stream applies deletions under another key',
+  "To ignore them, set tombstones: 'skip'": 'a tombstone fails in %s only if a later step needs it',
+  'Choose the keys whose tombstones': 'an output after %s gets only the tombstones that it asks for',
+  'Or put toTable before to': 'a table after a filter writes the tombstones of the keys that have passed',
+  'To ignore such records': 'a record without a key fails in a %s, unless that skips it',
+  'To process the record in all steps': 'a producer cannot skip a step by changing the header of a dead letter',
   'Name its message with the option': 'a rename in the message that the format now names',
   'To keep all these rows': 'deletes no row that retention may have removed',
   'Rename X and the stateful steps after it': 'a released join that misses rows is refused until it is renamed',

@@ -175,6 +175,29 @@ it('a tombstone that has failed is still one when it is sent back', async () => 
   expect(await cluster.records('out', { count: 1 })).toMatchObject([{ key: 'ada', value: null }])
 })
 
+it('a producer cannot skip a step by changing the header of a dead letter', async () => {
+  await using cluster = await startCluster({ topics })
+  let isBroken = true
+  const app = appOf((events) =>
+    deduplicated(events.filter((value) => value < 5)).map((value) => (isBroken ? fail() : value)),
+  )
+  await cluster.send('events', [{ key: 'ada', value: 1 }])
+  await using _ = await start(cluster, app, { onError: { deadLetter: 'dead' } })
+  await cluster.records('dead', { count: 1 })
+  isBroken = false
+  const [{ headers }] = (await readLetters(cluster)) as [DeadLetter]
+  const forged = headers.map(({ key, value }) => ({
+    key,
+    value: Buffer.from(text.decode(value as Uint8Array).replace('"value":1', '"value":9')),
+  }))
+  await cluster.send('events', [{ key: 'ada', value: 9, headers: forged }])
+  await cluster.caughtUp('app')
+  expect(await results(cluster)).toEqual([])
+  expect((await readLetters(cluster))[1]?.message).toContain('is not from a dead letter of app')
+  await cluster.send('events', [{ key: 'ada', value: 2 }])
+  await expect.poll(() => results(cluster)).toEqual([2])
+})
+
 function* failLater(): Generator<number> {
   yield 1
   fail()

@@ -21,6 +21,7 @@ export interface FailureDeps {
   readonly world: World
   readonly topology: Topology
   readonly partition: number
+  readonly secret?: string | undefined
   readonly subTopology: SubTopology
   readonly settings: Pick<RunSettings, 'onError' | 'log'>
   readonly written: WrittenTopics
@@ -79,7 +80,8 @@ export class Failures {
   private redeliver(topic: string, error: StepError, plan: Redelivery | null): void {
     const { input } = error
     const failure = (input ? (this.counts.get(input) ?? 0) : 0) + 1
-    const header = plan && orNothing(() => redeliveryHeader({ ...plan, failure })).value
+    const { secret } = this.deps
+    const header = plan && secret ? orNothing(() => redeliveryHeader({ ...plan, failure }, secret)).value : null
     if (header === null) return this.write(topic, error, { sentBackWith: null })
     if (input === null) {
       const internal = this.deps.subTopology.sources.find(({ role }) => role === 'repartition')

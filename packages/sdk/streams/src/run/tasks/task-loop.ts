@@ -38,6 +38,8 @@ export interface TaskDeps {
   /** Without it, a task processes all records of its own partitions. */
   readonly placements?: Placements
   readonly settings: RunSettings
+  /** See `StoredVersion.secret`. Without it, a dead letter can only be sent back as it is. */
+  readonly secret?: string | undefined
   readonly idleMs: number
   /** A store of a global table. */
   readonly global: (store: string) => Store<unknown, unknown>
@@ -146,6 +148,7 @@ export class TaskLoop implements Disposable {
       application: topology.name,
       subTopology,
       partition,
+      secret: deps.secret,
       markerSuffix: suffix(subTopology),
       hasSortedKeys: topology.hasSortedKeys,
       sampleKeys,

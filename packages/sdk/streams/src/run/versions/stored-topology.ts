@@ -40,6 +40,8 @@ const SUFFIX = '-topology'
 const HISTORY = 'millrace-history'
 /** The record header that holds a proposal of placements. See `storeProposal`. */
 const PROPOSAL = 'millrace-placements'
+/** The record header that holds a proposal of `StoredVersion.secret`. The first one wins. */
+const SECRET = 'millrace-secret'
 
 /** What a worker must know of the other versions of its application. */
 export interface Versions {
@@ -353,15 +355,19 @@ async function readTopic(client: Client, topic: string): Promise<StoredVersion |
   const parse = (bytes: Uint8Array): unknown => JSON.parse(Buffer.from(bytes).toString())
   let last: StoredVersion | null = null
   let placements: TopicPlacements | undefined
+  let secret: Uint8Array | null | undefined
   for await (const { value, headers } of client.consumer({ assign: [{ topic }], until: 'end' })) {
     const proposal = headers.find(({ key }) => key === PROPOSAL)?.value
     if (proposal) placements = withProposal(placements ?? {}, parse(proposal) as TopicPlacements)
-    if (proposal && last !== null) continue
+    secret ??= headers.find(({ key }) => key === SECRET)?.value
+    if (last !== null && headers.some(({ key }) => key === PROPOSAL || key === SECRET)) continue
     const history = headers.find(({ key }) => key === HISTORY)?.value
     if (value !== null && headers.every(({ key }) => key !== SCHEMAS_HEADER))
       last = { description: parse(value) as Description, history: history ? (parse(history) as History) : NO_HISTORY }
   }
-  return last && placements ? { ...last, description: { ...last.description, placements } } : last
+  if (last === null) return null
+  const description = { ...last.description, ...(placements && { placements }) }
+  return { ...last, description, ...(secret && { secret: Buffer.from(secret).toString() }) }
 }
 
 /** Applies a proposal. The first one of each generation wins, so all workers agree however they interleave. */
@@ -396,6 +402,19 @@ export async function storeProposal(
   const header = { key: PROPOSAL, value: Buffer.from(JSON.stringify(proposal)) }
   await store(client, { ...stored, description }, { key: `placements ${id}`, headers: [header] })
   return (await storedVersion(client, application))?.description.placements ?? description.placements
+}
+
+/** Returns the application's secret. If it has none yet, stores the proposed one, unless another worker is faster. */
+export async function agreeOnSecret(
+  client: Client,
+  application: string,
+  proposal: { readonly id: string; readonly secret: string } | null,
+): Promise<string | undefined> {
+  const stored = await storedVersion(client, application)
+  if (stored === null || stored.secret !== undefined || proposal === null) return stored?.secret
+  const header = { key: SECRET, value: Buffer.from(proposal.secret) }
+  await store(client, stored, { key: `secret ${proposal.id}`, headers: [header] })
+  return (await storedVersion(client, application))?.secret
 }
 
 async function store(
