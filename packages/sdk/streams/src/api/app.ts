@@ -45,7 +45,7 @@ export interface KeylessOption {
 export interface InputOptions<K, V> extends TableOptions<K, V> {
   /**
    * Declares how all producers of the topic choose partitions, so that each task reads only its own. By default, every
-   * worker reads all partitions, which is right for any producer.
+   * worker reads all partitions, which is right for any producer. If the order matters after `keyBy`, one task does.
    *
    * - `murmur2` (Java), `crc32` (librdkafka), `fnv1a` (Sarama), `kafkajs-legacy`: every key is checked. A key in
    *   another partition, or an added partition, stops the worker until you remove the declaration.
