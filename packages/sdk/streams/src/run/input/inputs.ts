@@ -5,7 +5,7 @@ import type { SharedReaders } from './shared-readers.ts'
 import { MergeOrder } from './merge-order.ts'
 import type { Topology } from '../../graph/topology.ts'
 import type { Placements } from '../partitions/placements.ts'
-import { unreadPartition } from '../../task/merged-watermark.ts'
+import { isForeign, unreadPartition } from '../../task/merged-watermark.ts'
 import { OutageWatch, type OutageWatchDeps } from '../outage-watch.ts'
 import type { World } from '../world.ts'
 
@@ -222,17 +222,29 @@ export class Inputs {
     for (const { inputs, order } of this.topics) {
       const head = order === undefined ? inputs[0]?.head : order.first(now)
       if (head === undefined) continue
+      // The records of other tasks go first, and keep arriving, so the task's own backlog must not wait for each. They
+      // only move the watermark, which the partition with the oldest unread record holds back.
+      const time = isForeign(head)
+        ? Math.min(...inputs.map((input) => (input.head === undefined ? Infinity : this.writtenBy(input))))
+        : this.writtenBy(inputs[order === undefined ? 0 : head.partition] as Input)
+      const canWait = order?.hasOwn === false && !inputs.some(({ isFull }) => isFull)
+      if (canWait && !this.haveRead(time, [head])) continue
       heads.push(head)
-      writtenBy = Math.max(writtenBy, this.writtenBy(inputs[order === undefined ? 0 : head.partition] as Input))
+      writtenBy = Math.max(writtenBy, time)
     }
-    let isReady = true
+    return this.haveRead(writtenBy, heads) ? heads : []
+  }
+
+  /** Whether all partitions but those of `heads` are fetched as of a time. If not, requests their end offsets. */
+  private haveRead(time: number, heads: readonly ConsumedRecord[]): boolean {
+    let isRead = true
     for (const input of this.all) {
       const { head } = input
-      isReady &&= input.isFull || (head !== undefined && heads.includes(head)) || this.hasRead(input, writtenBy)
+      isRead &&=
+        heads.length === 0 || input.isFull || heads.includes(head as ConsumedRecord) || this.hasRead(input, time)
     }
-    if (isReady || heads.length === 0) return heads
-    if (!this.isFetchingEnds) void this.fetchEndOffsets(this.all)
-    return []
+    if (!isRead && !this.isFetchingEnds) void this.fetchEndOffsets(this.all)
+    return isRead
   }
 
   /**

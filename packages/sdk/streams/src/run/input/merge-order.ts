@@ -50,6 +50,7 @@ export class MergeOrder {
   private readonly queues: readonly Queue[]
   private readonly lookaheadBytes: number
   private readonly keys = new Map<string, Entry[]>()
+  private ownCount = 0
   private encoder: KeyEncoder | undefined
 
   constructor({ nodes }: Pick<Topology, 'nodes'>, topic: string, partitions: number) {
@@ -90,8 +91,14 @@ export class MergeOrder {
       if (queue.last === undefined) queue.first = entry
       else queue.last.next = entry
       queue.last = entry
+      if (!isForeign(record)) this.ownCount++
       queue.position += bytes / records.length
     }
+  }
+
+  /** Whether any record is the task's own. The others are `ForeignRecord`s. */
+  get hasOwn(): boolean {
+    return this.ownCount > 0
   }
 
   /** Whether enough of a partition is fetched to choose a record without seeing the rest of it. */
@@ -127,6 +134,7 @@ export class MergeOrder {
     const queue = this.queues[partition] as Queue
     const entry = queue.first as Entry
     const { rivals, key, next, nextOfKey } = entry
+    if (!isForeign(entry.record)) this.ownCount--
     queue.first = next
     if (next === undefined) queue.last = undefined
     if (nextOfKey !== undefined) {

@@ -1,4 +1,5 @@
-import type { Client } from '@millrace/client'
+import type { Client, ConsumedRecord } from '@millrace/client'
+import { streams } from '@millrace/streams'
 import { expect, it, vi } from 'vitest'
 import type { Feed } from '../../../src/run/input/input.ts'
 import { Inputs } from '../../../src/run/input/inputs.ts'
@@ -91,3 +92,26 @@ it('waits only a few times for an idle partition while it reads a backlog of sma
   inputs.close()
   expect(checks.mock.calls.length).toBeLessThan(20)
 })
+
+it.each(['events', 'others'])(
+  'a record does not wait again for the later records of other tasks in %s',
+  async (topic) => {
+    await using cluster = await startCluster({ topics: { events: { partitions: 2 }, others: { partitions: 2 } } })
+    const { client } = cluster
+    const tasksOf = async (_: string, records: readonly ConsumedRecord[]) => records.map(({ partition }) => partition)
+    const shared = { readers: new SharedReaders({ world: PROCESS, client, tasksOf }) }
+    const app = streams('app')
+    app.stream(['events', 'others'])
+    const deps = { world: PROCESS, client, settings: { clock: null, log: LOG }, watch: { outage: { isRecent: false } } }
+    const merged = { task: { offsets: [0, 0], rewinds: [0, 0] }, starts: [], shown: new Map() }
+    const positions = ['events', 'others'].map((name) => ({ topic: name, partition: 0, offset: 0, merged }))
+    const inputs = new Inputs({ ...deps, topology: app.topology(), idleMs: 60_000, shared }, positions, 60_000)
+    await cluster.send('events', [{ value: 'own', partition: 0 }])
+    await expect.poll(() => inputs.heads()).toHaveLength(1)
+    await cluster.send(topic, [{ value: 'foreign', partition: 1 }])
+    await expect.poll(() => inputs['all'].filter(({ head }) => head !== undefined)).toHaveLength(2)
+    for (const head of inputs.heads().filter(isForeign)) inputs.consume(head)
+    expect(inputs.heads()).toMatchObject([{ topic: 'events', partition: 0 }])
+    inputs.close()
+  },
+)
