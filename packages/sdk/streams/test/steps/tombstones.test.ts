@@ -33,7 +33,7 @@ const KEEPING: Readonly<Record<string, Step>> = {
 const SELECTING: Readonly<Record<string, Step>> = {
   filter: (orders) => orders.filter(isPaid),
   'a filter on the key': (orders) => orders.filter((_, { key }) => key === 'ada'),
-  'a filter that accepts null': (orders) => orders.filter((order, _) => order?.total !== 0),
+  'a filter that accepts null': (orders) => orders.filter((order, { key }) => key !== null && order?.total !== 0),
   'filter and repartition': (orders) => orders.filter(isPaid).repartition('moved'),
   flatMap: (orders) => orders.flatMap((order) => (isPaid(order) ? [order] : [])),
   branch: (orders) => orders.branch({ paid: isPaid }).paid,

@@ -212,8 +212,8 @@ export class Inputs {
 
   /**
    * Like `heads`, for a task that reads several partitions of a topic. A key's previous record can be in any of them,
-   * so a record waits for all that were written before it arrived. The inputs read ahead meanwhile, so that one check of
-   * the end offsets covers all batches that have arrived by then.
+   * so a record waits for all that were written before it arrived. The inputs read ahead meanwhile, so that one check
+   * of the end offsets covers all batches that have arrived by then.
    */
   private mergedHeads(): ConsumedRecord[] {
     const heads: ConsumedRecord[] = []

@@ -84,8 +84,9 @@ function replaced(
 ): string[] {
   return subTopology.sources.flatMap(({ topic }) => {
     const { isNarrowed, partitions: tasks = 1 } = placements.of(topic) ?? {}
+    if (isNarrowed !== true) return []
     const found: string[] = []
-    for (let partition = own + tasks; isNarrowed && partition < placements.size(topic); partition += tasks) {
+    for (let partition = own + tasks; partition < placements.size(topic); partition += tasks) {
       const commit = committed.find((other) => other.topic === topic && other.partition === partition)
       const { start, task } = commit ? readCommitMetadata(commit) : {}
       if (commit ? start === undefined || task !== undefined : version > 1) found.push(taskId(subTopology, partition))
