@@ -1,12 +1,13 @@
 // A dead letter that is sent back must reach the step that failed, and no step that has already handled it. Unless the
 // record has had no other effect, its dead letter therefore has a header for each failure, with the step and its row.
+import { createHmac, timingSafeEqual } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import type { ConsumedRecord, RecordHeader } from '@millrace/client'
 import { REDELIVERY } from '@millrace/client/internal'
 import type { Input, Node, SourceNode } from '../graph/node.ts'
 import { inputsOf, type SubTopology, type Topology } from '../graph/topology.ts'
 import { decodeTyped, encodeTyped } from '../json/typed-json.ts'
-import { Row, type StreamRecord } from '../row.ts'
+import { Row, type StreamRecord, Tombstone } from '../row.ts'
 import { orNothing } from '../steps/tables.ts'
 import { PARTLY_EMITTED, type StepError } from './step-error.ts'
 
@@ -16,7 +17,7 @@ export interface Redelivery extends Pick<StreamRecord, 'timestamp'> {
   /** See `addressOf`. If it is a source, that decodes the record again. */
   readonly node: string
   readonly input?: number
-  readonly row?: Omit<StreamRecord, 'timestamp'>
+  readonly row?: Omit<StreamRecord, 'timestamp'> & { readonly isTombstone?: true }
   /** The store of a table. The node gets the present value of the row's key, because an older one would undo it. */
   readonly table?: string
   /** Tells the failures of one record apart. */
@@ -46,8 +47,16 @@ const TABLE_CHANGES: ReadonlySet<string> = new Set([
   'copy',
 ])
 
-export function redeliveryHeader(redelivery: Redelivery): RecordHeader {
-  return { key: REDELIVERY, value: encodeTyped(redelivery) }
+const SIGNATURE_BYTES = 43
+
+/** Any producer of an input can set a header, so the application signs its own. */
+export function redeliveryHeader(redelivery: Redelivery, secret: string): RecordHeader {
+  const content = encodeTyped(redelivery)
+  return { key: REDELIVERY, value: Buffer.concat([sign(content, secret), content]) }
+}
+
+function sign(content: Uint8Array, secret: string): Buffer {
+  return Buffer.from(createHmac('sha256', secret).update(content).digest('base64url'))
 }
 
 /** A record that was sent back has reached none of the steps that it names. */
@@ -55,12 +64,21 @@ export class Undeliverable extends Error {
   override readonly name = 'Undeliverable'
 }
 
-/** Returns what a record's headers say to this application. */
-export function readRedeliveries({ headers }: ConsumedRecord, application: string): Redelivery[] {
-  const all = headers.flatMap(({ key, value }) =>
-    key === REDELIVERY && value ? [decodeTyped(value) as Redelivery] : [],
-  )
-  return all.filter((redelivery) => redelivery.application === application)
+/** Returns what a record's headers say to this application. Throws unless it has written them itself. */
+export function readRedeliveries(
+  { headers }: ConsumedRecord,
+  { application, secret }: { readonly application: string; readonly secret?: string | undefined },
+): Redelivery[] {
+  return headers.flatMap(({ key, value }) => {
+    if (key !== REDELIVERY || value === null) return []
+    const [signature, content] = [value.subarray(0, SIGNATURE_BYTES), value.subarray(SIGNATURE_BYTES)]
+    const redelivery = orNothing(() => decodeTyped(content) as Redelivery).value
+    if (redelivery?.application !== application) return []
+    if (secret !== undefined && timingSafeEqual(signature, sign(content, secret))) return redelivery
+    throw new Error(
+      `the header ${REDELIVERY} is not from a dead letter of ${application}, or is from before its reset. To process the record in all steps, write it without that header.`,
+    )
+  })
 }
 
 export function withoutRedelivery(headers: readonly RecordHeader[]): readonly RecordHeader[] {
@@ -110,13 +128,17 @@ export function planRedelivery(
   if (node.kind === 'source') return at(node)
   if (!(record instanceof Row)) return null
   const { key, value, headers } = record
+  const isTombstone = record instanceof Tombstone
   let [reader, index, from]: [Node, number, Node | undefined] = [node, side, named(node.inputs[side]?.node)]
   // The readers of an input must not see what steps have added to its record from other sources.
   const isPublic = sources.some(({ role }) => role !== 'repartition')
   if (from === undefined || !isTableChange(topology, from))
-    return isPublic && !isStateless(subTopology, from) && !sources.some((source) => isValueOf(source, input, value))
+    return isPublic &&
+      !isTombstone &&
+      !isStateless(subTopology, from) &&
+      !sources.some((source) => isValueOf(source, input, value))
       ? null
-      : { ...at(node), input: side, row: { key, value, headers } }
+      : { ...at(node), input: side, row: { key, value, headers, ...(isTombstone && { isTombstone }) } }
   while (
     from?.kind === 'step' &&
     (['map', 'filter'].includes(from.type) || (from.type === 'join' && !('by' in from.settings)))

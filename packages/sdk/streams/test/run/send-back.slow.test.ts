@@ -154,6 +154,50 @@ it('a dead letter waits for a version that has its step, and reaches no other', 
   await expect.poll(() => results(cluster)).toEqual([1])
 })
 
+it('a tombstone that has failed is still one when it is sent back', async () => {
+  await using cluster = await startCluster({ topics })
+  const run = (options: { tombstones?: 'forward' }) => {
+    const app = streams('app')
+    const positive = read(app).filter((value) => value > 0)
+    positive.toTable('latest')
+    positive.to('out', undefined, options)
+    return start(cluster, app, { onError: { deadLetter: 'dead' } })
+  }
+  await cluster.send('events', [{ key: 'ada', value: null }])
+  await using first = await run({})
+  await cluster.records('dead', { count: 1 })
+  await sendBack(cluster, 0)
+  await cluster.records('dead', { count: 2 })
+  await first.close()
+  expect(await cluster.records('out')).toEqual([])
+  await using _ = await run({ tombstones: 'forward' })
+  await sendBack(cluster, 1)
+  expect(await cluster.records('out', { count: 1 })).toMatchObject([{ key: 'ada', value: null }])
+})
+
+it('a producer cannot skip a step by changing the header of a dead letter', async () => {
+  await using cluster = await startCluster({ topics })
+  let isBroken = true
+  const app = appOf((events) =>
+    deduplicated(events.filter((value) => value < 5)).map((value) => (isBroken ? fail() : value)),
+  )
+  await cluster.send('events', [{ key: 'ada', value: 1 }])
+  await using _ = await start(cluster, app, { onError: { deadLetter: 'dead' } })
+  await cluster.records('dead', { count: 1 })
+  isBroken = false
+  const [{ headers }] = (await readLetters(cluster)) as [DeadLetter]
+  const forged = headers.map(({ key, value }) => ({
+    key,
+    value: Buffer.from(text.decode(value as Uint8Array).replace('"value":1', '"value":9')),
+  }))
+  await cluster.send('events', [{ key: 'ada', value: 9, headers: forged }])
+  await cluster.caughtUp('app')
+  expect(await results(cluster)).toEqual([])
+  expect((await readLetters(cluster))[1]?.message).toContain('is not from a dead letter of app')
+  await cluster.send('events', [{ key: 'ada', value: 2 }])
+  await expect.poll(() => results(cluster)).toEqual([2])
+})
+
 function* failLater(): Generator<number> {
   yield 1
   fail()

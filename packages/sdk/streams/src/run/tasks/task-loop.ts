@@ -38,6 +38,8 @@ export interface TaskDeps {
   /** Without it, a task processes all records of its own partitions. */
   readonly placements?: Placements
   readonly settings: RunSettings
+  /** See `StoredVersion.secret`. Without it, a dead letter can only be sent back as it is. */
+  readonly secret?: string | undefined
   readonly idleMs: number
   /** A store of a global table. */
   readonly global: (store: string) => Store<unknown, unknown>
@@ -140,11 +142,14 @@ export class TaskLoop implements Disposable {
       subTopology.sinks.some(({ role }) => role === 'repartition') ? REPARTITION_POLL_MS : POLL_INTERVAL_MS,
       this.isMerging ? groupOffsetsMs(settings) : Infinity,
     )
-    const writers = writerTasks(topology, subTopology, (writer) => countTasks(writer, deps.counts))
+    const suffix = (writer: SubTopology): string => deps.placements?.markerSuffix(writer) ?? ''
+    const writers = writerTasks(topology, subTopology, (writer) => countTasks(writer, deps.counts), suffix)
     this.task = new Task({
       application: topology.name,
       subTopology,
       partition,
+      secret: deps.secret,
+      markerSuffix: suffix(subTopology),
       hasSortedKeys: topology.hasSortedKeys,
       sampleKeys,
       mayRepeat: settings.guarantee === 'atLeastOnce',
