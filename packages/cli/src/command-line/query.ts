@@ -21,7 +21,7 @@ export function addQuery(program: Command): void {
     )
     .option('--skip-undecodable', 'treat keys and values that cannot be decoded as null, instead of failing')
     .option('--max-bytes <size>', 'maximum bytes to read per topic before the query fails (default: 1GB)', parseSize)
-    .option('--max-time <duration>', 'query timeout', '1m')
+    .option('--max-time <duration>', 'query timeout', '10m')
     .addOption(
       new Option('--follow', 'run the query continuously on new records; filters only').conflicts(['to', 'limit']),
     )

@@ -9,6 +9,7 @@ export interface ResultNote {
     | 'without-leader'
     | 'deleted'
     | 'open-transaction'
+    | 'range'
     | 'record-limit'
     | 'row-limit'
     | 'unverified'

@@ -90,7 +90,7 @@ async function write(client: Client, count: number): Promise<void> {
 }
 
 async function measure(sql: string, bootstrap: readonly string[]): Promise<Measurement> {
-  const args = [MAIN, 'query', sql, '--csv', '--max-time', '20m', '--bootstrap', bootstrap.join()]
+  const args = [MAIN, 'query', sql, '--csv', '--bootstrap', bootstrap.join()]
   const beforeMs = endedChildrenCpuMs()
   const command = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })
   const peaks = new Map<number, number>()

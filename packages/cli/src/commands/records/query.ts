@@ -120,8 +120,7 @@ interface FollowOptions {
   readonly format: RowFormat
 }
 
-function follow(client: Client, sql: string, { sinceMs, format, ...options }: FollowOptions): Promise<void> {
-  const from = sinceMs === undefined ? options.from : { timestamp: Math.max(0, Date.now() - sinceMs) }
+function follow(client: Client, sql: string, { format, ...options }: FollowOptions): Promise<void> {
   const print = rowPrinter(format)
   const onRows = (columns: ResultColumns, rows: readonly QueryRow[]): Promise<void> => writeOut(print(columns, rows))
   const onNote = (resultNote: ResultNote): void =>
@@ -129,7 +128,7 @@ function follow(client: Client, sql: string, { sinceMs, format, ...options }: Fo
       { ...resultNote, message: `${resultNote.message.replace(/\.?$/, '.')} Later ones are not reported.` },
       format,
     )
-  return followQuery(client, sql, { ...options, from, onRows, onNote })
+  return followQuery(client, sql, { ...options, onRows, onNote })
 }
 
 /** Prints how many records were scanned, so that the user knows what the result covers. */
@@ -148,7 +147,7 @@ function utc(ms: number): string {
 }
 
 const LIMITS = {
-  time: 'Read less with --since or --limit, or allow more time, as with --max-time 5m.',
+  time: 'Read less with --since or --limit, or allow more time, as with --max-time 1h.',
   bytes: 'Read less with --since or --limit, or allow more with --max-bytes 10GB.',
   memory: 'Read less with --since or --limit, or select less in the statement.',
 }

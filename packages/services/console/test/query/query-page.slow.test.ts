@@ -87,12 +87,13 @@ describe('the page of queries', () => {
   it.skipIf(!HAS_LIBREOFFICE)(
     'gives a spreadsheet in which text stays text, and numbers keep their digits',
     async () => {
-      const cells = "'00123', '1E5', 'Zoë', '=1+1', 9007199254740993, 10.1 + 20.2, null, '_x0041_ <&>' || char(1)"
+      const cells =
+        "'00123', '1E5', 'Zoë', '=1+1', 9007199254740993, 4111111111111110, 10.1 + 20.2, null, '_x0041_ <&>' || char(1)"
       const query = await run(`values (${cells})`)
       await resultOf(query)
       const { file } = await queryRowsPage.show(requestOf({ ...query, as: 'xlsx' }))
       const [, row] = await openSpreadsheet(file?.content ?? '')
-      expect(row).toBe('"00123","1E5","Zoë","=1+1","9007199254740993",30.3,,"_x0041_ <&>␁"')
+      expect(row).toBe('"00123","1E5","Zoë","=1+1","9007199254740993","4111111111111110",30.3,,"_x0041_ <&>␁"')
     },
   )
 

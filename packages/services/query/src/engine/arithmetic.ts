@@ -98,6 +98,12 @@ function fromDecimal(decimal: Decimal): SqlNumber {
   return decimal.isInteger() && isInt64(BigInt(text)) ? BigInt(text) : text
 }
 
+/** Returns the shortest decimal form of a double. SQLite would round it to 15 digits, and write 13 as 13.0. */
+export function decimalText(double: number): string {
+  const text = String(double)
+  return text.includes('e') ? new Exact(double).toFixed() : text
+}
+
 /** Truncates a value to an integer. Throws on 64-bit overflow, where SQLite's cast would clamp. */
 export function toInteger(value: SqlValue): bigint | null {
   const number = toNumber(value)

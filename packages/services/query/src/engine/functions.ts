@@ -15,6 +15,7 @@ import {
   applyExactly,
   type ArithmeticOperator,
   calculate,
+  decimalText,
   divideDecimals,
   roundDecimal,
   Sum,
@@ -128,7 +129,7 @@ function addComparisons(add: AddFunction, onWarning: OnWarning): void {
   add(FUNCTIONS.crossKey, (value, side) => (typeof value === 'object' ? value : crossKey(value, side === 1n)))
   // Equal values share a join key, but so do some unequal values, such as "007" and "7".
   add(FUNCTIONS.joinKey, (value) => (typeof value === 'object' ? value : (keyBesideNumber(value) ?? `t${value}`)))
-  add(FUNCTIONS.text, (value) => (isRoundedAsText(value) ? String(value) : value))
+  add(FUNCTIONS.text, (value) => (typeof value === 'number' ? decimalText(value) : value))
   add(FUNCTIONS.fieldNumber, (json) => heldNumber(String(json)))
   add(FUNCTIONS.quoteLongNumbers, (json, depth) =>
     typeof json === 'string' ? quoteLongNumbers(json, depth === null ? null : Number(depth)) : json,
@@ -242,11 +243,6 @@ function toCondition(value: SqlValue): SqlValue {
   throw new Error(
     `${quoteForMessage(value)} is neither true nor false. Compare the field with a value, or use "is not null".`,
   )
-}
-
-/** Whether a double has more than 15 digits, in which case SQLite's text for it is not the shortest one. */
-function isRoundedAsText(value: SqlValue): boolean {
-  return typeof value === 'number' && Number(value.toPrecision(15)) !== value
 }
 
 /** Converts a boolean to 1n or 0n. SQLite would treat a JavaScript number as a double. */

@@ -4,9 +4,10 @@ import { addFunctions } from './functions.ts'
 import { createTableSql, type ShownNames } from './messages.ts'
 import type { Lookup } from './rewriting/lookups.ts'
 import { type RewriteResult, rewriteStatement } from './rewriting/statement.ts'
-import { quoteIdentifier } from './rewriting/terms.ts'
+import type { StoredQuery } from './rewriting/tables.ts'
+import { isRandom, quoteIdentifier } from './rewriting/terms.ts'
 
-/** An index of a topic, on the keys of one or more lookups. */
+/** An index of a topic or a stored subquery, on the keys of one or more lookups. */
 interface Index {
   readonly name: string
   readonly sql: string
@@ -15,7 +16,7 @@ interface Index {
 
 /**
  * Rewrites a statement so that its joins and subqueries look up rows instead of comparing all pairs of records, and
- * returns the statements that create the indexes for that. It offers SQLite every possible lookup in an empty database,
+ * returns the statements that create the indexes and tables for that. It offers SQLite every possible lookup in an empty database,
  * where indexes cost nothing, and keeps those that the query plan uses.
  */
 export function rewriteWithIndexes(
@@ -28,21 +29,59 @@ export function rewriteWithIndexes(
   using db = new DatabaseSync(':memory:')
   addFunctions(db, () => {})
   for (const topic of options.topics) db.exec(createTableSql(quoteIdentifier(topic)))
-  // SQLite refuses an index on `current_date`, and a subquery around the recursive table of a recursive query.
-  const indexes = possibleIndexes(plain.lookups).filter((index) => isAccepted(() => db.exec(index.sql)))
-  const columns = plain.lookups.filter(
-    (lookup) => lookup.topic === null && isAccepted(() => db.prepare(rewrite([lookup]).sql)),
-  )
-  const offered = rewrite([...columns, ...indexes.flatMap(({ lookups }) => lookups)])
-  const plan = db.prepare(`explain query plan ${offered.sql}`).all()
-  const isSearched = (text: string): boolean =>
-    plan.some(({ detail }) => String(detail).startsWith('SEARCH') && String(detail).includes(text))
-  const used = indexes.filter(({ name }) => isSearched(`${name} (`))
-  const lookups = [...columns.filter(({ name }) => isSearched(`${name}=?`)), ...used.flatMap((index) => index.lookups)]
-  return { ...rewrite(lookups), indexes: used.map((index) => index.sql) }
+  // A subquery cannot be stored if it is correlated or random, or is the recursive table of a recursive query.
+  const possible = plain.lookups.filter(({ isSubquery }) => !isSubquery)
+  const ofSubqueries = plain.lookups.filter(({ isSubquery }) => isSubquery)
+  for (const lookups of Map.groupBy(ofSubqueries, ({ source }) => source).values()) {
+    const { stored } = rewrite([...possible, ...lookups])
+    if (!stored.some(isRandom) && isAccepted(() => tentatively(db, () => createTables(db, stored))))
+      possible.push(...lookups)
+  }
+  const used = tentatively(db, () => {
+    const offered = rewrite(possible)
+    createTables(db, offered.stored)
+    // SQLite refuses an index on `current_date`.
+    const indexes = possibleIndexes(possible).filter((index) => isAccepted(() => db.exec(index.sql)))
+    const steps = [...offered.stored, offered]
+      .flatMap((part) => db.prepare(`explain query plan ${part.sql}`).all())
+      .map(({ detail }) => String(detail))
+    return indexes.filter(({ name }) => steps.some((step) => step.startsWith('SEARCH') && step.includes(`${name} (`)))
+  })
+  const result = rewrite(used.flatMap((index) => index.lookups))
+  const indexesOf = (isWanted: (lookup: Lookup) => boolean): readonly string[] =>
+    used.filter(({ lookups }) => lookups.some(isWanted)).map((index) => index.sql)
+  const definitions = createTables(db, result.stored)
+  const tables = result.stored.flatMap(({ table, sql: rows }, at) => [
+    `${definitions[at]}; insert into ${quoteIdentifier(table)} ${rows}`,
+    ...indexesOf((lookup) => lookup.table === table),
+  ])
+  return { ...result, indexes: [...indexesOf(({ isSubquery }) => !isSubquery), ...tables] }
 }
 
-/** Creates the indexes of `rewriteWithIndexes`. Without one, the statement gives the same result more slowly. */
+/** Creates the empty tables for subqueries, and returns their SQL. Their columns have no type, which converts nothing. */
+function createTables(db: DatabaseSync, stored: readonly StoredQuery[]): readonly string[] {
+  return stored.map(({ table, sql }) => {
+    const columns = db
+      .prepare(sql)
+      .columns()
+      .map(({ name }) => quoteIdentifier(name))
+    const definition = `drop table if exists ${quoteIdentifier(table)}; create table ${quoteIdentifier(table)} (${columns.join()})`
+    db.exec(definition)
+    return definition
+  })
+}
+
+/** Undoes the changes of `change`, and returns its result. */
+function tentatively<T>(db: DatabaseSync, change: () => T): T {
+  db.exec('begin')
+  try {
+    return change()
+  } finally {
+    db.exec('rollback')
+  }
+}
+
+/** Creates the indexes and tables of `rewriteWithIndexes`. Without an index, the statement gives the same result more slowly. */
 export function createIndexes(db: DatabaseSync, indexes: readonly string[]): void {
   for (const sql of indexes)
     try {
@@ -53,13 +92,12 @@ export function createIndexes(db: DatabaseSync, indexes: readonly string[]): voi
     }
 }
 
-/** Returns an index for each lookup in a topic, and one for all keys of a join that has several. */
+/** Returns an index for each lookup, and one for all keys of a join that has several. */
 function possibleIndexes(all: readonly Lookup[]): readonly Index[] {
-  const inTopics = all.filter(({ topic }) => topic !== null)
-  const joins = [...Map.groupBy(inTopics, ({ join }) => join).values()].filter((lookups) => lookups.length > 1)
-  const definitions = [...inTopics.map((lookup) => [lookup]), ...joins].flatMap((lookups) => {
+  const joins = [...Map.groupBy(all, ({ join }) => join).values()].filter((lookups) => lookups.length > 1)
+  const definitions = [...all.map((lookup) => [lookup]), ...joins].flatMap((lookups) => {
     const keys = lookups.map(({ keySql }) => withoutAliases(keySql))
-    const on = `${quoteIdentifier(lookups[0]?.topic ?? '')} (${keys.join()})`
+    const on = `${quoteIdentifier(lookups[0]?.table ?? '')} (${keys.join()})`
     return lookups.map((lookup) => ({ on, lookup }))
   })
   // The two sides of a self-join can share an index.

@@ -1,3 +1,4 @@
+import type { RecordPart } from '../decoding/record-decoder.ts'
 import type { ResultNote } from '../notes.ts'
 
 /** An SQLite value. Integers outside JavaScript's safe range are bigints. */
@@ -42,10 +43,22 @@ export type TopicRow = readonly (string | number | null)[]
  */
 export type ShownNames = ReadonlyMap<string, ReadonlySet<string>>
 
+/** How a statement uses records. */
+export interface Uses {
+  /** The record parts in which the statement looks up fields. */
+  readonly fieldsOf: ReadonlySet<RecordPart>
+  /** The record parts that it names. A `*` does not count, because it also shows the column `error`. */
+  readonly named: readonly RecordPart[]
+  /** Whether it deals with undecodable records itself, by reading the column `error` or applying `json_valid`. */
+  readonly checksRecords: boolean
+}
+
 /** The requests that the SQLite process accepts. It sends one response per request, in request order. */
 export interface Requests {
   /** Compiles a statement without running it. */
   check: { readonly ask: { readonly sql: string }; readonly answer: CheckResult }
+  /** Finds out how a statement that has passed the `check` request uses records. */
+  uses: { readonly ask: { readonly sql: string }; readonly answer: Uses }
   /** Creates the table of a topic. */
   create: { readonly ask: { readonly topic: string }; readonly answer: null }
   /** Adds rows to a topic's table. With `fields`, a value that is JSON keeps only the fields of these names. */

@@ -17,8 +17,9 @@ import {
   sizeOfRow,
   type SqlValue,
   type ResultColumns,
+  type Uses,
 } from './messages.ts'
-import type { RewriteResult } from './rewriting/statement.ts'
+import { type RewriteResult, rewriteStatement } from './rewriting/statement.ts'
 import { quoteIdentifier, RefusedExpression } from './rewriting/terms.ts'
 import { VERIFIED } from './rewriting/verified.ts'
 import { Spellings } from './spellings.ts'
@@ -113,6 +114,7 @@ class Program {
 
   private readonly handlers: { readonly [N in RequestName]: (request: Requests[N]['ask']) => Requests[N]['answer'] } = {
     check: ({ sql }) => this.check(sql),
+    uses: ({ sql }) => this.uses(sql),
     create: ({ topic }) => {
       this.tables.create(topic)
       return null
@@ -155,6 +157,16 @@ class Program {
     }
   }
 
+  private uses(sql: string): Uses {
+    try {
+      return rewriteStatement(sql, { topics: this.tables.topics }).uses
+    } catch (error) {
+      if (error instanceof RefusedExpression) throw error
+      // The statement will run as it is written, and may need any part of a record.
+      return { fieldsOf: new Set(['value']), named: ['key', 'value'], checksRecords: false }
+    }
+  }
+
   private inexact(message: string): void {
     this.notes.push({ kind: 'inexact', message })
   }
@@ -166,7 +178,7 @@ class Program {
   ): Pick<RewriteResult, 'sql' | 'formatOf'> & { readonly indexes: readonly string[] } {
     try {
       const found = rewriteWithIndexes(sql, { topics: this.tables.topics, names })
-      this.db.prepare(found.sql)
+      if (found.stored.length === 0) this.db.prepare(found.sql)
       for (const key of found.inexactKeys)
         this.inexact(
           `"by ${key}" compares times, and numbers that are text, as text. Write select * from (…) around the query, and name the column.`,

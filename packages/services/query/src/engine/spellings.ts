@@ -4,7 +4,7 @@ import type { ResultNote } from '../notes.ts'
 import { type Token, tokenize } from '../tokens.ts'
 import type { SqlValue } from './messages.ts'
 
-const WHOLE_ROWS = /^(?:distinct|union|intersect|except|using|natural)$/
+const WHOLE_ROWS = /^(?:distinct|union|intersect|except)$/
 /** Set operators whose result shows only the left side's spelling of a value. */
 const ONE_SIDED = /^(?:intersect|except)$/
 

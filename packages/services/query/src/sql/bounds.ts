@@ -19,7 +19,7 @@ export interface QueryBounds {
   readonly skipUndecodable?: boolean | undefined
   /** The most bytes to read from a topic before the query fails. Default 1 GB. */
   readonly maxBytes?: number | undefined
-  /** The query's timeout. Default one minute. */
+  /** The query's timeout. Default ten minutes. */
   readonly maxMs?: number | undefined
   /** The memory limit for the loaded records and the statement. The query fails above it. Default 2 GB. */
   readonly maxMemoryBytes?: number | undefined
@@ -27,6 +27,6 @@ export interface QueryBounds {
 
 export const DEFAULTS = {
   maxBytes: 1e9,
-  maxMs: 60_000,
+  maxMs: 600_000,
   maxMemoryBytes: 2e9,
 }

@@ -16,6 +16,8 @@ export interface FollowOptions {
   readonly decode: RecordDecoder
   /** Where to start reading. Default `latest`. */
   readonly from?: StartPosition | undefined
+  /** See `QueryBounds`. */
+  readonly sinceMs?: number | undefined
   /** The partitions to follow. Default: all, including those added later. */
   readonly partitions?: readonly number[] | undefined
   /** See `QueryBounds`. */
@@ -56,10 +58,12 @@ export async function followQuery(client: Client, sql: string, options: FollowOp
       }
     }
     const skips = new Skips(client)
-    for await (const records of consumeRecords(client, topic, options)) {
+    const oldestMs = Date.now() - (options.sinceMs ?? Infinity)
+    const from = options.sinceMs === undefined ? options.from : { timestamp: Math.max(0, oldestMs) }
+    for await (const records of consumeRecords(client, topic, { ...options, from })) {
       if (!reported.has('deleted')) report(await skips.before(records))
       for await (const piece of chunkRecords([records])) {
-        const rows = await writer.write(piece)
+        const rows = await writer.write(piece.filter(({ timestamp }) => timestamp >= oldestMs))
         report(writer.gaps.notes)
         if (rows.length === 0) continue
         await engine.request('insert', { topic, rows, fields: writer.fields })

@@ -52,13 +52,14 @@ function maxKeptBytes(): number {
 export async function loadTopic(
   plan: TopicPlan,
   context: LoadContext,
-): Promise<{ readonly seen: ScanStats; readonly notes: readonly ResultNote[] }> {
+): Promise<{ readonly seen: ScanStats; readonly isPartial: boolean; readonly notes: readonly ResultNote[] }> {
   const counter = new TopicLoader(plan, context)
   let { ranges } = plan
   if (countOffsets(ranges) <= plan.maxRecords) await loadRanges(ranges, counter, context)
   else ranges = await loadSome(plan, counter, context)
-  const { seen } = counter
-  return { seen, notes: await missedNotes(context.client, plan, { ranges, records: seen.records }) }
+  const { seen, tooOld } = counter
+  const notes = await missedNotes(context.client, plan, { ranges, records: seen.records + tooOld })
+  return { seen, isPartial: plan.isPartial || tooOld > 0, notes }
 }
 
 /** Copies the first or last records, and returns their ranges. */
@@ -97,6 +98,8 @@ class TopicLoader {
   private readonly context: LoadContext
   isCut = false
   keptBytes = 0
+  /** The number of records that were read, but are older than `sinceMs` allows. */
+  tooOld = 0
   private readBytes = 0
   private counts = { records: 0, bytes: 0 }
   private times: readonly [number, number] | null = null
@@ -138,7 +141,9 @@ class TopicLoader {
     throw new QueryLimitError('bytes', `The query reads more than ${max} MB of topic ${this.plan.topic}.`)
   }
 
-  async insert(records: readonly ConsumedRecord[]): Promise<void> {
+  async insert(read: readonly ConsumedRecord[]): Promise<void> {
+    const records = read.filter(({ timestamp }) => timestamp >= this.plan.oldestMs)
+    this.tooOld += read.length - records.length
     const { engine, writer } = this.context
     const rows = await writer.write(records)
     let [first, last] = this.times ?? [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY]

@@ -2,10 +2,10 @@ import { bySimilarity, estimateRecords, MillraceError, nearestName } from '@mill
 import { AuthorizationError, type Client } from '@millrace/client'
 import { parseTime } from '../comparing/times.ts'
 import type { Engine } from '../engine/engine.ts'
-import { type OffsetRange, resolveRanges } from '../reading/ranges.ts'
+import type { Uses } from '../engine/messages.ts'
+import { countOffsets, type OffsetRange, resolveRanges } from '../reading/ranges.ts'
 import type { QueryBounds } from './bounds.ts'
 import { latestStart, type Pushdown, planPushdown } from './pushdown.ts'
-import { type Uses, analyzeUses } from './uses.ts'
 
 /** The part of a topic that a query reads. */
 export interface TopicPlan {
@@ -20,6 +20,10 @@ export interface TopicPlan {
   readonly ofPartitions: number
   readonly maxRecords: number
   readonly isFromStart: boolean
+  /** The earliest timestamp within `sinceMs`. Records that arrived late can be older, although they are in `ranges`. */
+  readonly oldestMs: number
+  /** Whether the bounds leave out offsets. */
+  readonly isPartial: boolean
 }
 
 export interface QueryPlan {
@@ -40,7 +44,7 @@ export async function planQuery(client: Client, engine: Engine, sql: string, bou
   const pushdown = planPushdown(sql)
   const fromMs = latestStart([pushdown.fromMs, await evaluateTime(engine, pushdown.fromSql)])
   const topics = await Promise.all(names.map((topic) => planTopic(client, topic, { bounds, pushdown, fromMs })))
-  const uses = analyzeUses(sql)
+  const uses = await engine.request('uses', { sql })
   return { sql, pushdown, uses, skipUndecodable: bounds.skipUndecodable === true || uses.checksRecords, topics }
 }
 
@@ -129,7 +133,8 @@ interface Limits {
 
 async function planTopic(client: Client, topic: string, { bounds, pushdown, fromMs }: Limits): Promise<TopicPlan> {
   const { to, sinceMs, maxRecords } = bounds
-  const from = sinceMs === undefined ? bounds.from : { timestamp: Math.max(0, Date.now() - sinceMs) }
+  const oldestMs = Date.now() - (sinceMs ?? Infinity)
+  const from = sinceMs === undefined ? bounds.from : { timestamp: Math.max(0, oldestMs) }
   const { topicId, partitions: described } = await client.admin.describeTopic(topic)
   const known = described.map(({ partition }) => partition)
   const partitions = partitionsToRead(known, { bounds, pushdown })
@@ -153,6 +158,8 @@ async function planTopic(client: Client, topic: string, { bounds, pushdown, from
     ofPartitions: known.length,
     maxRecords: maxRecords ?? Number.POSITIVE_INFINITY,
     isFromStart: bounds.from !== undefined,
+    oldestMs,
+    isPartial: countOffsets(given) < countOffsets(all),
   }
 }
 

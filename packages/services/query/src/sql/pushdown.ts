@@ -99,6 +99,11 @@ function hasWildcard(tokens: readonly Token[]): boolean {
   })
 }
 
+/** Whether a statement may use the column `error` by name. */
+export function namesErrorColumn(sql: string): boolean {
+  return tokenize(sql).some(({ kind, text }) => kind !== 'string' && text.toLowerCase() === 'error')
+}
+
 function usedColumns(tokens: readonly Token[]): ReadonlySet<Column> {
   const [hasAll, named] = [hasWildcard(tokens), new Set(tokens.map(({ text }) => text.toLowerCase()))]
   return new Set(COLUMNS.filter((column) => hasAll || named.has(column)))

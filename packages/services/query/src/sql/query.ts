@@ -56,6 +56,7 @@ export async function withQuery<T>(
       const writer = new RowWriter(options.decode, plan, names)
       const own = await loadTopic(topic, { client, engine, writer, maxBytes, signal, onProgress })
       seen.push(own.seen)
+      if (own.isPartial && plan.topics.length > 1) ofRecords.push(rangeNote(topic))
       ofRecords.push(...(own.seen.isCut ? [truncationNote(topic)] : []), ...own.notes, ...writer.gaps.notes)
     }
     const columns = await engine.request('run', { sql, maxRowBytes, names, skipUndecodable: plan.skipUndecodable })
@@ -72,6 +73,12 @@ export async function withQuery<T>(
 function truncationNote({ topic, maxRecords, isFromStart }: TopicPlan): ResultNote {
   const message = `Only the ${isFromStart ? 'first' : 'last'} ${maxRecords} of the records of ${topic} were read.`
   return { kind: 'record-limit', message, topic, count: maxRecords }
+}
+
+/** The range applies to every topic, although a join often needs all records of one, such as a table of customers. */
+function rangeNote({ topic }: TopicPlan): ResultNote {
+  const message = `The range leaves out records of ${topic}, so a join or subquery finds no match in them. To limit only one topic, query all records with a condition such as t.time > datetime('now', '-1 hour').`
+  return { kind: 'range', message, topic }
 }
 
 /** The longest delay that Node's timers support. A longer one would fire at once. */

@@ -4,13 +4,12 @@ import { hasFields, shownNamesOf } from '@millrace/registry/internal'
 import { comparison } from '../comparing/comparison.ts'
 import { sqlTime } from '../comparing/times.ts'
 import type { RecordDecoder, RecordPart } from '../decoding/record-decoder.ts'
-import type { TopicRow } from '../engine/messages.ts'
+import type { TopicRow, Uses } from '../engine/messages.ts'
 import { UndecodableError } from '../errors.ts'
 import { Gaps } from '../notes.ts'
 import { headerText, RecordView } from '../record-view.ts'
 import type { QueryPlan } from './plan.ts'
 import type { FieldPredicate, Pushdown } from './pushdown.ts'
-import type { Uses } from './uses.ts'
 
 const isEqual = comparison('=')
 

@@ -42,5 +42,7 @@ function showControls(text: string): string {
 
 /** Whether a number is too long for a spreadsheet. Far decimal places, as those of 1 / 3, do not count. */
 function losesDigits(value: number): boolean {
-  return Math.abs(value) >= 1e9 && Number(value.toPrecision(MAX_DIGITS)) !== value
+  return (
+    Math.abs(value) >= 10 ** MAX_DIGITS || (Math.abs(value) >= 1e9 && Number(value.toPrecision(MAX_DIGITS)) !== value)
+  )
 }

@@ -26,7 +26,9 @@ function run(sql: string, ids: readonly (string | number | null)[], how: 'with i
     tables.insert({ topic, rows, fields: null })
   }
   const rewritten =
-    how === 'with indexes' ? rewriteWithIndexes(sql, { topics: TOPICS }) : { ...rewriteStatement(sql), indexes: [] }
+    how === 'with indexes'
+      ? rewriteWithIndexes(sql, { topics: TOPICS })
+      : { ...rewriteStatement(sql, { topics: TOPICS }), indexes: [] }
   createIndexes(db, rewritten.indexes)
   const found = db.prepare(`select * from (${rewritten.sql})`).all()
   return { rows: found.map((row) => JSON.stringify(row)).toSorted(), calls }
@@ -52,6 +54,13 @@ it.each([
   `with c as (${GROUPED}) select (select last from c where c.id = a.value->>'id') from a`,
   "select offset from a where value->>'id' not in (select value->>'id' from b where offset > 1)",
   "select * from a, json_each(a.value) e join b on b.value->>'id' = e.value",
+  `with c as (${GROUPED}), d as (select key as id from a) select * from c join d using (id)`,
+  `with c as (select key as id, offset from a) select id, c.id from c full join (${GROUPED}) d using (id)`,
+  `select * from a right join (${GROUPED}) c on c.id = a.key`,
+  `select * from (select key from a) x full join (${GROUPED}) c on c.id = x.key`,
+  "select * from a left join (b join b c on c.key = b.key) on a.value->>'id' = c.value->>'id'",
+  `select * from a join b using (offset) left join (${GROUPED}) c on c.id = a.key`,
+  `with c as (select x.* from (${GROUPED}) x join (${GROUPED}) y using (id)) select * from a left join c on id = key`,
 ])('takes linear time, and finds all spellings of a value: %s', (sql) => {
   expect(run(sql, SPELLINGS, 'with indexes').rows).toEqual(run(sql, SPELLINGS, 'on all pairs').rows)
   const callsFor = (length: number): number => run(sql, [...Array.from({ length }).keys()], 'with indexes').calls
@@ -77,12 +86,11 @@ it(`lookups change nothing in the result of random joins (seed ${SEED})`, () => 
   }
 })
 
-it('a recursive table, the current time and merged columns are joined without a lookup', () => {
+it('a recursive table, the current time and a correlated subquery are joined without a lookup', () => {
   for (const sql of [
     'with recursive r(n) as (select 0 union all select n + 1 from a join r on a.offset = r.n) select n from r',
-    `select * from a join b using (offset) left join (${GROUPED}) c on c.id = a.key`,
+    'select (select count(*) from b left join (select a.key as k) on k = b.key) from a',
     "select a.key from a join b on a.key = b.key || substr(date('now'), 1, 0)",
-    'select * from a left join (b join b c on c.key = b.key) on a.key = c.key',
   ])
     expect([sql, run(sql, SPELLINGS, 'with indexes').rows]).toEqual([sql, run(sql, SPELLINGS, 'on all pairs').rows])
 })

@@ -32,7 +32,6 @@ it.each([
   ["select 1 from t where 1 < value->>'n' < 3", 'a chain'],
   ['select 1 from t where offset = 0 or 2', 'or 2'],
   ["select value->'tags'[0] from t", 'selects no element'],
-  ["select 1 from (select value->>'n' id from t) join (select value->>'id' id from t) using (id)", 'using'],
   ["select max(value->>'n', value->>'id') from t", 'max with 2 arguments'],
   ["select date(time, '+1 month') from t", "'+1 month'"],
   ["select cast(value->>'price' as integer) from t", 'is 19'],

@@ -54,6 +54,14 @@ const TOPICS: Readonly<Record<string, TestTopic>> = {
       Buffer.from('{"name":"Zoë"}', 'latin1'),
     ].map((value) => ({ value })),
   },
+  late: {
+    partitions: 1,
+    records: [60_000, 86_400_000, 0].map((ageMs, at) => ({
+      key: 'c-1',
+      value: { total: 10 ** at },
+      timestamp: Date.now() - ageMs,
+    })),
+  },
   empty: {},
 }
 
@@ -104,6 +112,34 @@ describe('a query', () => {
     expect(await rows('select count(value) from broken', { decode, skipUndecodable: true })).toEqual([[1]])
     expect(await rows('select count(key) from broken', { decode })).toEqual([[0]])
     expect(await rows('select * from broken', { decode })).toHaveLength(4)
+  })
+
+  it.each([
+    "select value->>'error' as error, sum(value->>'total') from broken group by 1",
+    "select sum(total) from (select value->>'total' as total, null as error from broken) where error is null",
+    "select sum(value->>'total') from broken where json_valid(headers)",
+  ])('fails for such a value although it has the word error or json_valid: %s', async (sql) => {
+    await expect(query(sql, { decode: new RecordDecoder({ value: 'json' }) })).rejects.toThrow('cannot be decoded')
+  })
+
+  it('does not need a value for a column that only has its name', async () => {
+    expect(
+      await rows('select count(*) as value from broken', { decode: new RecordDecoder({ value: 'json' }) }),
+    ).toEqual([[4]])
+  })
+
+  it('with a range leaves out old records that arrived late, and says if a join lacks records', async () => {
+    const sinceMs = 3_600_000
+    expect(await query("select sum(value->>'total') from late", { sinceMs })).toMatchObject({
+      rows: [[101]],
+      notes: [],
+    })
+    const join = 'select count(*) from late join orders using (key)'
+    expect((await query(join, { sinceMs })).notes.map(({ kind, topic }) => `${kind} ${topic}`).toSorted()).toEqual([
+      'range late',
+      'range orders',
+    ])
+    expect(await query(join)).toMatchObject({ rows: [[18]], notes: [] })
   })
 
   it('finds the same fields whether it keeps whole values or only the fields that it uses', async () => {

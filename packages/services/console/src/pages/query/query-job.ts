@@ -8,7 +8,6 @@ import { QuerySlots } from './query-slots.ts'
 
 /** Limits the result size, because the console keeps rows in memory and nobody reads more on a page. */
 const MAX_ROWS = 10_000
-const MAX_MS = 120_000
 
 /** Limits concurrent queries, because each runs in its own process with a copy of its records. */
 const slots = new QuerySlots()
@@ -77,7 +76,6 @@ export class QueryJob implements Job {
       decode,
       maxRows: MAX_ROWS,
       maxResultBytes: BUDGETS.resultBytes,
-      maxMs: MAX_MS,
       signal,
       onProgress: (seen) => void this.seen.set(seen.topic, seen),
     })

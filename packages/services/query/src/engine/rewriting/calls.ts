@@ -4,6 +4,7 @@ import type { ColumnFormat } from '../messages.ts'
 import {
   arithmeticSql,
   asCondition,
+  asJsonElement,
   asNumber,
   asText,
   comparisonSql,
@@ -53,9 +54,16 @@ export function selectorCallSql({ name, values }: Call, result: (term: Term) => 
 export const DECIMAL_TYPE = /\bas\s+(?:decimal|numeric)\b/i
 const KEEPS_TYPE = /^(?:sum|min|max|abs|floor|ceil|ceiling|trunc|mod|coalesce|ifnull|nullif|iif|lag|lead|\w+_value)$/
 
+/** Text that is cut from a decimal, as by `replace(price, '$', '')`, is a decimal too. */
+const EDITS_TEXT = /^(?:concat|replace|substr|substring|[lr]?trim|upper|lower)$/
+
 export function givesDecimal({ name, values, rest }: Call): boolean {
-  if (name === 'cast') return DECIMAL_TYPE.test(rest) || /real|floa|doub/i.test(rest)
-  return /^(?:avg|total|round|json_extract)$/.test(name) || (KEEPS_TYPE.test(name) && hasDecimal(values))
+  if (name === 'cast')
+    return (
+      DECIMAL_TYPE.test(rest) || /real|floa|doub/i.test(rest) || (/text|char|string/i.test(rest) && hasDecimal(values))
+    )
+  if (KEEPS_TYPE.test(name) || EDITS_TEXT.test(name)) return hasDecimal(values)
+  return /^(?:avg|total|round|json_extract)$/.test(name)
 }
 
 export function formatOfCall({ name, values, rest }: Call): ColumnFormat {
@@ -64,10 +72,6 @@ export function formatOfCall({ name, values, rest }: Call): ColumnFormat {
   if (WRITES_JSON.test(name) || /^json(?:_patch|_remove)?$/.test(name)) return 'json'
   if (name === 'json_extract' && values.length > 2) return 'json'
   return KEEPS_TYPE.test(name) ? formatOfChoice(name === 'iif' ? values.slice(1) : values) : 'plain'
-}
-
-function asJsonElement(term: Term): string {
-  return term.json ?? (term.format === 'number' ? `json(${asText(term)})` : term.sql)
 }
 
 function castOperand(term: Term, type: string): string {

@@ -1,57 +1,100 @@
-import { COLUMNS, type ColumnFormat } from '../messages.ts'
-import { commonType, type HoldsJson, typeOf } from './json-operands.ts'
-import type { Term } from './terms.ts'
+import { type Column, COLUMNS, type ColumnFormat } from '../messages.ts'
+import { type HoldsJson, typeOf, typeOfChoice } from './json-operands.ts'
+import { formatOfChoice, hasDecimal, isRandom, type Term } from './terms.ts'
 
 /** What a column passes on from the expression that defines it. */
 export interface ColumnType {
   readonly holdsJson: HoldsJson
   readonly isDecimal: boolean
   readonly format: ColumnFormat
+  readonly origin?: Column | undefined
+}
+
+/**
+ * The forms of a term that its SQL value does not preserve, such as the text of `true` or `1.50`. A subquery returns
+ * each in an extra column, if the statement uses it.
+ */
+const FORMS = ['text', 'json'] as const
+export type Form = (typeof FORMS)[number]
+
+/** A column of a topic, subquery or table function. */
+export interface TableColumn {
+  /** Null stands for any number of unknown columns. */
+  readonly name: string | null
+  readonly type: ColumnType
+  readonly forms?: readonly Form[]
+  /** How the statement refers to the column, if it belongs to a join in parentheses. */
+  readonly inner?: ColumnName
+}
+
+export interface ColumnName {
+  readonly alias: string | null
+  readonly name: string | null
+  /** Whether `using` has replaced the column, so that only `alias.name` finds it. */
+  readonly isMerged?: boolean
+}
+
+/** A column of a select list. */
+export interface Output {
+  readonly name: string | null
+  readonly term: Term
 }
 
 const PLAIN: ColumnType = { holdsJson: 'never', isDecimal: false, format: 'plain' }
+const JSON_TEXT: ColumnType = { ...PLAIN, isDecimal: true, format: 'json' }
 
-/** The columns of topics, and `atom` of `json_each`. */
-const BUILT_IN: ReadonlyMap<string, ColumnType> = new Map([
-  ...COLUMNS.map((name) => [name, PLAIN] as const),
-  ...['key', 'value', 'headers'].map((name) => [name, { ...PLAIN, isDecimal: true, format: 'json' }] as const),
-  ['atom', { ...PLAIN, isDecimal: true }],
-])
+export const TOPIC_COLUMNS: readonly TableColumn[] = COLUMNS.map((name) => ({
+  name,
+  type: { ...(/^(?:key|value|headers)$/.test(name) ? JSON_TEXT : PLAIN), origin: name },
+}))
+
+export const JSON_EACH_COLUMNS: readonly TableColumn[] = [
+  { name: 'key', type: PLAIN },
+  { name: 'value', type: JSON_TEXT },
+  { name: 'type', type: PLAIN },
+  { name: 'atom', type: { ...PLAIN, isDecimal: true } },
+  ...['id', 'parent', 'fullkey', 'path'].map((name) => ({ name, type: PLAIN })),
+]
+
+export const UNKNOWN_COLUMNS: readonly TableColumn[] = [{ name: null, type: PLAIN }]
 
 export function columnTypeOf(term: Term): ColumnType {
-  return { holdsJson: typeOf(term), isDecimal: term.isDecimal === true, format: term.format ?? 'plain' }
+  const { isDecimal = false, format = 'plain', origin } = term
+  return { holdsJson: typeOf(term), isDecimal, format, origin }
 }
 
-/** The types of a statement's columns. Columns of the same name count as one, whichever query they belong to. */
-export class ColumnTypes {
-  /** The types that the previous pass over the statement has found. */
-  private previous = BUILT_IN
-  private found = new Map(BUILT_IN)
+/** Returns the type of a column that has one of these values. */
+export function commonColumnType(terms: readonly Term[]): ColumnType {
+  const [first, second] = terms
+  if (first !== undefined && second === undefined) return columnTypeOf(first)
+  const origin = terms.find((term) => term.origin !== undefined)?.origin
+  return { holdsJson: typeOfChoice(terms), isDecimal: hasDecimal(terms), format: formatOfChoice(terms), origin }
+}
 
-  define(name: string, type: ColumnType): void {
-    const before = this.found.get(name) ?? type
-    this.found.set(name, {
-      holdsJson: commonType([before.holdsJson, type.holdsJson]),
-      isDecimal: before.isDecimal || type.isDecimal,
-      format: before.format === type.format ? type.format : 'plain',
-    })
-  }
+/** Returns the forms in which one of these terms differs from its SQL value. */
+export function formsOf(terms: readonly Term[]): readonly Form[] {
+  if (terms.some(isRandom)) return []
+  return FORMS.filter((form) => terms.some((term) => term[form] !== undefined || (form === 'json' && term.isJson)))
+}
 
-  get(name: string): ColumnType {
-    return this.previous.get(name) ?? PLAIN
-  }
+/** Returns the columns of a query from the select lists that `union` and similar operators combine. */
+export function combineOutputs(lists: readonly (readonly Output[])[]): readonly TableColumn[] {
+  const isKnown = lists.every((list) => list.every(({ name }) => name !== null))
+  const taken = new Set<string>()
+  return (lists[0] ?? []).map(({ name, term }, at) => {
+    const terms = isKnown ? lists.flatMap((list) => list[at]?.term ?? []) : [term]
+    return {
+      name: name && uniqueName(name, taken),
+      type: commonColumnType(terms),
+      forms: isKnown ? formsOf(terms) : [],
+    }
+  })
+}
 
-  /** The type of a column whose name is unknown, such as one of `*`. */
-  get unknown(): ColumnType {
-    const hasJson = this.previous.values().some(({ holdsJson }) => holdsJson !== 'never')
-    return { holdsJson: hasJson ? 'sometimes' : 'never', isDecimal: true, format: 'plain' }
-  }
-
-  /** Ends a pass, and returns whether it has found other types than the previous one. */
-  endPass(): boolean {
-    const hasChanged = [...this.found].some(([name, type]) => JSON.stringify(type) !== JSON.stringify(this.get(name)))
-    this.previous = this.found
-    this.found = new Map(BUILT_IN)
-    return hasChanged
-  }
+/** SQLite appends a number to a repeated name, as in `value:1`. */
+function uniqueName(name: string, taken: Set<string>): string {
+  let unique = name
+  for (let count = 1; taken.has(unique.toLowerCase()); count++) unique = `${name.replace(/:\d*$/, '')}:${count}`
+  taken.add(unique.toLowerCase())
+  return unique
 }

@@ -5,13 +5,14 @@ import { FUNCTIONS } from '../functions.ts'
 import type { ShownNames } from '../messages.ts'
 import { tokenize } from '../../tokens.ts'
 import { callSql, formatOfCall, givesDecimal, READS_JSON, selectorCallSql } from './calls.ts'
-import { columnTypeOf, type ColumnTypes } from './column-types.ts'
+import { columnTypeOf } from './column-types.ts'
 import type { Cursor } from './cursor.ts'
 import type { Grouping } from './grouping.ts'
 import { typeOf, typeOfCall, typeOfChoice } from './json-operands.ts'
-import type { LookupWriter } from './lookups.ts'
+import type { Lookup } from './lookups.ts'
 import { elementDepth, pathInto } from './paths.ts'
-import type { Scope, Side } from './scope.ts'
+import type { RecordUses } from './record-uses.ts'
+import type { Equality, Scope, Side } from './scope.ts'
 import {
   asCondition,
   asText,
@@ -25,6 +26,7 @@ import {
   inList,
   inSubquery,
   isRandom,
+  joinKeySql,
   onlyJson,
   operandFor,
   patternOperand,
@@ -39,12 +41,15 @@ export interface StatementContext {
   readonly names: ShownNames
   /** The functions, casts and keywords that the statement uses, named as in `VERIFIED`. */
   readonly constructs: Set<string>
-  readonly types: ColumnTypes
-  readonly lookups: LookupWriter
+  readonly records: RecordUses
+  /** The lookups that the statement is to use. */
+  readonly lookups: readonly Lookup[]
   /** Reads a query, the definition of a window, or other clauses, up to the closing parenthesis. */
   clauses(): string
   /** Reads a query that is used as a value, or as the list after `in`. The result includes the parentheses. */
   subquery(use: 'value' | 'list'): Term
+  /** Reads the name of a table after `in`. */
+  tableList(): Term
   /** The grouping and the scope of the `select` that is being read. */
   readonly grouping: Grouping
   readonly scope: Scope
@@ -113,7 +118,8 @@ export class ExpressionRewriter {
     if (isArithmetic(sign)) return arithmeticTerm(left, sign, right)
     const isCollated = left.isCollated === true || right.isCollated === true
     if (level === FIELD) return { ...this.field(left, sign, right), isCollated }
-    if (sign === '||') return { sql: concatSql(left, right), isCollated, isConcatenation: true }
+    if (sign === '||')
+      return { sql: concatSql(left, right), isCollated, isConcatenation: true, isDecimal: hasDecimal([left, right]) }
     return { sql: `${asCondition(left)} ${sign} ${asCondition(right)}`, isCollated, isCondition: true }
   }
 
@@ -125,6 +131,7 @@ export class ExpressionRewriter {
       throw new RefusedExpression(
         `An index before ${next} is ambiguous. Write (list${arrow}i) ${next} n, or list${arrow}(i ${next} n).`,
       )
+    this.context.records.addFields(json)
     const [source, path] = [onlyJson(json), pathInto(json, step, this.context.names).sql]
     const sql = `${source} -> ${path}`
     return arrow === '->'
@@ -161,9 +168,18 @@ export class ExpressionRewriter {
 
   /** Reads the right side of an equality or inequality. */
   private equality(left: Side, sign: '=' | '!=' | 'is'): string {
-    const { scope, lookups } = this.context
+    const { scope } = this.context
     const [position, firstReference] = [this.cursor.next.at, scope.references.length]
-    const [a, b] = [left.term, this.read(EQUALITY + 1)]
+    const right = { term: this.read(EQUALITY + 1), references: scope.references.slice(firstReference) }
+    return this.equalitySql({ position, sides: [left, right] }, sign)
+  }
+
+  /** Writes an equality or inequality, with its join keys if one side is looked up. */
+  equalitySql({ position, sides: [left, right] }: Equality, sign: '=' | '!=' | 'is'): string {
+    const { scope, lookups, records } = this.context
+    const [a, b] = [left.term, right.term]
+    // The columns of `using` were not read as expressions.
+    for (const term of [a, b]) if (term.origin !== 'error') records.addColumn(term)
     // Treat `x = null` as `x is null`, as topic search filters do. In standard SQL, `x = null` is never true, which is
     // not what users intend.
     if (/^null$/i.test(b.sql)) return `((${a.sql}) is ${sign === '!=' ? 'not ' : ''}null)`
@@ -172,18 +188,20 @@ export class ExpressionRewriter {
     const hasOwnRules = [a, b].some(({ isCollated, parts }) => isCollated === true || parts !== undefined)
     if (sign === '!=' || hasOwnRules || /^(?:true|false)$/i.test(b.sql)) return sql
     const [first, second] = [operandFor(a, b), operandFor(b, a)]
-    scope.addEquality(position, [
-      { ...left, term: first },
-      { term: second, references: scope.references.slice(firstReference) },
-    ])
-    const keys = lookups.keys(position, [first, second])
-    return keys === null ? sql : `(${keys.join(` ${sign} `)} and ${sql})`
+    scope.addEquality({
+      position,
+      sides: [
+        { ...left, term: first },
+        { ...right, term: second },
+      ],
+    })
+    if (!lookups.some(({ equality }) => equality === position)) return sql
+    return `(${joinKeySql(first)} ${sign} ${joinKeySql(second)} and ${sql})`
   }
 
   private readIn(left: Term): string {
     const { cursor, context } = this
-    if (!cursor.accept('('))
-      return inSubquery(left, { sql: this.readIdentifier().sql, columns: [context.types.unknown.holdsJson] })
+    if (!cursor.accept('(')) return inSubquery(left, context.tableList())
     const sql = inList(left, QUERY.test(cursor.word()) ? [context.subquery('list')] : this.values())
     cursor.expect(')')
     return sql
@@ -264,9 +282,12 @@ export class ExpressionRewriter {
       name = cursor.next.text.toLowerCase()
       sql += `.${cursor.take()}`
     }
-    this.context.grouping.addColumn(name)
-    this.context.scope.references.push({ alias, name })
-    return { sql, column: name, ...this.context.types.get(name) }
+    const { grouping, scope, records } = this.context
+    const { term, references } = scope.resolve(alias, name, sql)
+    grouping.addColumn(name)
+    scope.references.push(...references)
+    records.addColumn(term)
+    return { ...term, column: name, isQualified: alias !== null }
   }
 
   /**
@@ -283,6 +304,7 @@ export class ExpressionRewriter {
     const column = findOwnColumn(cursor.since(start))
     cursor.expect(')')
     context.constructs.add(name)
+    context.records.addFields(given[0] as Term)
     const values = given.map((argument, at) =>
       at === 0 ? onlyJson(argument) : pathInto(given[0] as Term, argument, context.names).sql,
     )
@@ -314,6 +336,8 @@ export class ExpressionRewriter {
     if (window === '') context.grouping.addCall(call, start)
     const type = { isDecimal: givesDecimal(call), holdsJson: typeOfCall(name, values), format: formatOfCall(call) }
     context.constructs.add(constructName(call))
+    if (READS_JSON.test(name)) context.records.addFields(values[0] as Term)
+    if (name === 'json_valid') context.records.addValidation(values[0] as Term)
     if (name === 'json_extract' && values.length === 2)
       return fieldTerm(callSql(call), `(${onlyJson(values[0] as Term)}) -> (${values[1]?.sql})`)
     const [sql, text] = [selectorCallSql(call, (term) => term.sql), selectorCallSql(call, asText)]

@@ -1,119 +1,144 @@
-import { COLUMNS } from '../messages.ts'
-import type { Term } from './terms.ts'
+import { type Catalog, extraName, type Source } from './catalog.ts'
+import { type ColumnName, columnTypeOf, commonColumnType, formsOf, type Output, TOPIC_COLUMNS } from './column-types.ts'
+import { asJsonElement, asText, quoteIdentifier, type Term } from './terms.ts'
 
-/** A table in a `from` clause. */
-export interface Source {
-  /** Where it begins in the statement. */
-  readonly position: number
-  /** The lowercase name by which columns refer to it; null for a join in parentheses. */
-  readonly alias: string | null
-  /** The topic or common table expression, in lowercase, or the first `select` of a subquery, or else null. */
-  readonly table: string | Scope | null
-}
-
-export interface ColumnReference {
-  readonly alias: string | null
-  readonly name: string
-}
-
-/** An operand of an equality, and the columns that it uses. */
+/** An operand of an equality. */
 export interface Side {
   readonly term: Term
-  readonly references: readonly ColumnReference[]
+  /** The positions of the sources whose columns it uses; null for a name that belongs to no source. */
+  readonly references: readonly (number | null)[]
 }
 
 /** An `=` or `is` in a `where` or `on` clause. */
 export interface Equality {
-  /** Where its operator is in the statement. */
+  /** Identifies it by its place in the statement. */
   readonly position: number
   readonly sides: readonly [Side, Side]
-  /** The source to whose `on` clause it belongs, or null in `where`. */
-  readonly joined: Source | null
 }
 
-/** A column of a select list, or `*` with the alias before it. */
-type Output = string | { readonly star: string | null }
+/** A column that the expressions of a `select` can use. */
+export interface ScopeColumn extends ColumnName, Side {
+  /** Whether SQLite cannot find the column by its name in the rewritten statement. */
+  readonly isRenamed?: boolean
+}
 
-/** What has been read of one `select`: its tables, its columns, and the equalities that may join the tables. */
+/** The names that one `select` can use, and the equalities that may join its tables. */
 export class Scope {
   /** Where it begins in the statement. */
   readonly position: number
-  readonly sources: Source[] = []
-  readonly outputs: Output[] = []
-  readonly references: ColumnReference[] = []
+  /** The `select` whose columns a correlated subquery can use. */
+  readonly parent: Scope | null
+  readonly references: (number | null)[] = []
   readonly equalities: Equality[] = []
-  hasOuterJoin = false
-  /** Whether `using` or `natural` merges the columns of two sources. */
-  hasMergedColumns = false
-  private condition: Pick<Equality, 'joined'> | null = null
+  /** The select list, once it has been read. */
+  outputs: readonly Output[] = []
+  private readonly catalog: Catalog
+  private isInCondition = false
 
-  constructor(position: number) {
+  constructor(position: number, parent: Scope | null, catalog: Catalog) {
     this.position = position
+    this.parent = parent
+    this.catalog = catalog
+  }
+
+  get sources(): readonly Source[] {
+    return this.catalog.sources.get(this.position) ?? []
   }
 
   /** Reads a `where` or `on` clause. */
-  readCondition<T>(clause: 'where' | 'on', read: () => T): T {
-    const outer = this.condition
-    this.condition = { joined: clause === 'on' ? (this.sources.at(-1) ?? null) : null }
+  readCondition<T>(read: () => T): T {
+    const wasInCondition = this.isInCondition
+    this.isInCondition = true
     const result = read()
-    this.condition = outer
+    this.isInCondition = wasInCondition
     return result
   }
 
-  addEquality(position: number, sides: Equality['sides']): void {
-    if (this.condition !== null) this.equalities.push({ position, sides, ...this.condition })
-  }
-}
-
-/** Resolves the names of a statement's tables and columns, once all of it has been read. */
-export class Names {
-  private readonly topics: readonly string[]
-  /** The columns or the first `select` of each common table expression; null if its name is ambiguous. */
-  private readonly commonTables = new Map<string, readonly string[] | Scope | null>()
-
-  constructor(topics: readonly string[]) {
-    this.topics = topics
-  }
-
-  addCommonTable(name: string, columns: readonly string[] | Scope | null): void {
-    const isAmbiguous = this.commonTables.has(name) || this.findTopic(name) !== null
-    this.commonTables.set(name, isAmbiguous ? null : columns)
-  }
-
-  topicOf({ table }: Source): string | null {
-    return typeof table !== 'string' || this.commonTables.has(table) ? null : this.findTopic(table)
-  }
-
-  /** Returns the source of `scope` that has this column, or null if there is none or it is unknown. */
-  sourceOf({ alias, name }: ColumnReference, scope: Scope): Source | null {
-    if (alias === null && scope.hasMergedColumns) return null
-    const hasColumn = (source: Source): boolean | undefined =>
-      this.columnsOf(source)?.some((column) => column.toLowerCase() === name)
-    const matches = (source: Source): boolean =>
-      alias === null ? hasColumn(source) === true : source.alias === alias && hasColumn(source) !== false
-    return scope.sources.find(matches) ?? null
+  addEquality(equality: Equality): void {
+    if (this.isInCondition) this.equalities.push(equality)
   }
 
   /**
-   * Returns the columns of a source, or null if they are unknown. `around` holds the queries that are being expanded.
+   * Resolves a name as SQLite does: to a column of a source, or else to an alias of the select list, or else in the
+   * surrounding `select`. `sql` is the name as it is written.
    */
-  columnsOf(source: Source, around: readonly Scope[] = []): readonly string[] | null {
-    if (this.topicOf(source) !== null) return COLUMNS
-    const query = typeof source.table === 'string' ? (this.commonTables.get(source.table) ?? null) : source.table
-    if (!(query instanceof Scope)) return query
-    if (around.includes(query)) return null
-    const columns = query.outputs.flatMap((output) => {
-      if (typeof output === 'string') return output
-      if (query.hasMergedColumns) return null
-      const covered = query.sources.filter(({ alias }) => output.star === null || alias === output.star)
-      return covered.flatMap((inner) => this.columnsOf(inner, [...around, query]))
-    })
-    // SQLite renames a column whose name is taken.
-    const distinct = new Set(columns.flatMap((name) => name?.toLowerCase() ?? []))
-    return columns.length > 0 && distinct.size === columns.length ? (columns as readonly string[]) : null
+  resolve(alias: string | null, name: string, sql: string): Side {
+    const column = findColumn(joinColumns(this.sources, this.catalog), alias, name)
+    if (column !== undefined) return column.isRenamed === true ? column : { ...column, term: { ...column.term, sql } }
+    const output = alias === null ? this.outputs.find((own) => own.name?.toLowerCase() === name) : undefined
+    if (output !== undefined) {
+      const { text, json } = output.term
+      return {
+        term: { sql, ...columnTypeOf(output.term), ...(text && { text }), ...(json && { json }) },
+        references: [null],
+      }
+    }
+    const type = TOPIC_COLUMNS.find((own) => own.name === name)?.type
+    return this.parent?.resolve(alias, name, sql) ?? { term: { sql, ...type }, references: [null] }
   }
 
-  private findTopic(name: string): string | null {
-    return this.topics.find((topic) => topic.toLowerCase() === name) ?? null
+  /** Returns the columns of `*` or `alias.*`, and their SQL if SQLite would expand the star differently. */
+  expand(alias: string | null): { readonly outputs: readonly Output[]; readonly sql: string | null } {
+    const { sources, catalog } = this
+    const all = joinColumns(sources, catalog)
+    const outputs = all.filter((column) => (alias === null ? column.isMerged !== true : column.alias === alias))
+    const differs =
+      all.some(({ isRenamed }) => isRenamed === true) || sources.some(({ table }) => catalog.extrasOf(table).length > 0)
+    const items = outputs.map(({ name, term }) =>
+      name === null ? term.sql : `${term.sql} as ${quoteIdentifier(name)}`,
+    )
+    if (outputs.length === 0) return { outputs: [{ name: null, term: { sql: '*' } }], sql: null }
+    return { outputs, sql: differs ? items.join(', ') : null }
   }
+}
+
+export function findColumn(all: readonly ScopeColumn[], alias: string | null, name: string): ScopeColumn | undefined {
+  return all.find(
+    (column) => column.name?.toLowerCase() === name && (alias === null ? !column.isMerged : column.alias === alias),
+  )
+}
+
+/** Returns the columns of joined sources, in the order of `*`. */
+export function joinColumns(sources: readonly Source[], catalog: Catalog): readonly ScopeColumn[] {
+  let all: readonly ScopeColumn[] = []
+  for (const source of sources) {
+    const own = sourceColumns(source, catalog)
+    const pairs = source.merged.map((name) => [findColumn(all, null, name), findColumn(own, null, name)] as const)
+    all = [...all, ...own].flatMap((column) => {
+      const [left, right] = pairs.find((pair) => pair.includes(column)) ?? []
+      if (left === undefined || right === undefined) return column
+      const hidden = { ...column, isMerged: true }
+      return column === left ? [mergeColumns(left, right, source), hidden] : hidden
+    })
+  }
+  return all
+}
+
+function sourceColumns({ position, alias, table }: Source, catalog: Catalog): readonly ScopeColumn[] {
+  const prefix = `${quoteIdentifier(alias)}.`
+  return catalog.columnsOf(table).map(({ name, type, forms = [], inner }, at) => {
+    const term = {
+      sql: prefix + (name === null ? '*' : quoteIdentifier(name)),
+      ...type,
+      ...(forms.includes('text') && { text: prefix + extraName(table, at, 'text') }),
+      ...(forms.includes('json') && { json: `json(${prefix}${extraName(table, at, 'json')})` }),
+    }
+    return { alias, name, ...inner, term, references: [position], isRenamed: inner !== undefined }
+  })
+}
+
+/** Returns the column that `using` makes of two. */
+function mergeColumns(left: ScopeColumn, right: ScopeColumn, { join }: Source): ScopeColumn {
+  const name = { alias: null, name: left.name, isRenamed: true }
+  if (join !== 'full') return { ...(join === 'right' ? right : left), ...name }
+  const terms = [left.term, right.term]
+  const either = (write: (term: Term) => string): string => `coalesce(${terms.map(write).join()})`
+  const forms = formsOf(terms)
+  const term = {
+    sql: either(({ sql }) => sql),
+    ...commonColumnType(terms),
+    ...(forms.includes('text') && { text: either(asText) }),
+    ...(forms.includes('json') && { json: either(asJsonElement) }),
+  }
+  return { ...name, term, references: [...left.references, ...right.references] }
 }

@@ -2,24 +2,18 @@
 // compare, sort and group through the functions in `functions.ts`. The rest of the statement and the stored values are
 // unchanged.
 import { FUNCTIONS } from '../functions.ts'
-import { type ColumnFormat, COLUMNS, type ShownNames } from '../messages.ts'
-import { columnTypeOf, type ColumnType, ColumnTypes } from './column-types.ts'
+import { type ColumnFormat, COLUMNS, type ShownNames, type Uses } from '../messages.ts'
+import { Catalog } from './catalog.ts'
+import { combineOutputs, type Output, type TableColumn } from './column-types.ts'
 import { Cursor } from './cursor.ts'
 import { ExpressionRewriter, type StatementContext } from './expressions.ts'
 import { Grouping, normalize } from './grouping.ts'
-import { meetsOtherType, MIXED_JSON, typeOf } from './json-operands.ts'
-import { findLookups, type Lookup, LookupWriter } from './lookups.ts'
-import { Names, Scope } from './scope.ts'
-import { type TableContext, type TableQuery, TableRewriter } from './tables.ts'
-import {
-  asCondition,
-  hasDecimal,
-  isRandom,
-  quoteIdentifier,
-  RefusedExpression,
-  sortKeySql,
-  type Term,
-} from './terms.ts'
+import { meetsOtherType, MIXED_JSON } from './json-operands.ts'
+import { findLookups, type Lookup } from './lookups.ts'
+import { RecordUses } from './record-uses.ts'
+import { Scope } from './scope.ts'
+import { type StoredQuery, type TableContext, TableRewriter } from './tables.ts'
+import { asCondition, isRandom, quoteIdentifier, RefusedExpression, sortKeySql, type Term } from './terms.ts'
 
 export interface RewriteOptions {
   readonly names?: ShownNames
@@ -35,6 +29,9 @@ export interface RewriteResult {
   readonly constructs: ReadonlySet<string>
   /** The lookups that its joins and subqueries could use. */
   readonly lookups: readonly Lookup[]
+  /** The tables that the given lookups need. */
+  readonly stored: readonly StoredQuery[]
+  readonly uses: Uses
   /**
    * The `order by` and `group by` terms that are left to SQLite, because they could not be resolved to an expression.
    */
@@ -43,20 +40,20 @@ export interface RewriteResult {
   formatOf(column: string): ColumnFormat
 }
 
-/** Limits the passes, in case columns that share a name keep changing each other's type. */
-const MAX_PASSES = 20
+/** Limits the passes. Each level of nested subqueries takes up to two. */
+const MAX_PASSES = 200
 
 /**
  * Rewrites a statement to use our comparison rules. SQLite must already have accepted the statement. Throws if the
  * rewriter cannot parse it.
  */
 export function rewriteStatement(sql: string, options: RewriteOptions = {}): RewriteResult {
-  const types = new ColumnTypes()
-  // A column can be used before the subquery that defines it, so its type is known only in the next pass.
-  for (let pass = 1; ; pass++) {
-    const result = new StatementRewriter(sql, types, options).rewrite()
-    if (!types.endPass() || pass === MAX_PASSES) return result
+  const catalog = new Catalog(options.topics ?? [])
+  for (let pass = 1; pass <= MAX_PASSES; pass++) {
+    const result = new StatementRewriter(sql, catalog, options).rewrite()
+    if (!catalog.endPass([result, ...result.stored].map((part) => part.sql).join())) return result
   }
+  throw new RefusedExpression('The statement has too many levels of subqueries.')
 }
 
 /** An item of the select list, or null for `*`. */
@@ -67,15 +64,22 @@ interface Query {
   /** The items of the query's first and last `select`. The first `select` names the result's columns. */
   first: readonly Item[] | null
   last: readonly Item[]
-  firstScope: Scope | null
+  /** The columns of each `select`, and of each row of `values`. */
+  readonly outputs: (readonly Output[])[]
+  /** Its position, if it is used as a table. */
+  readonly position: number | null
+  /** The scope around it. */
+  readonly outer: Scope
+  hasValues: boolean
   isCompound: boolean
   isDistinct: boolean
   /** Whether the query's last `select` returns at most one row. */
   givesOneRow: boolean
 }
 
-function newQuery(): Query {
-  return { first: null, last: [], firstScope: null, isCompound: false, isDistinct: false, givesOneRow: false }
+function newQuery(outer: Scope, position: number | null = null): Query {
+  const flags = { hasValues: false, isCompound: false, isDistinct: false, givesOneRow: false }
+  return { first: null, last: [], outputs: [], position, outer, ...flags }
 }
 
 const AFTER_ITEM = /^(?:,|from|where|group|having|window|order|limit|union|intersect|except)$/
@@ -86,49 +90,54 @@ const PLAIN_COLUMNS: readonly string[] = ['partition', 'offset', 'time']
 class StatementRewriter implements StatementContext, TableContext {
   readonly constructs = new Set<string>()
   readonly names: ShownNames
-  readonly types: ColumnTypes
-  readonly tableNames: Names
-  readonly lookups: LookupWriter
+  readonly records = new RecordUses()
+  readonly catalog: Catalog
+  readonly lookups: readonly Lookup[]
   grouping = new Grouping()
-  scope = new Scope(-1)
+  scope: Scope
   private readonly scopes: Scope[] = []
   private readonly inexactKeys = new Set<string>()
   private readonly cursor: Cursor
   private readonly expressions: ExpressionRewriter
   private readonly tables: TableRewriter
 
-  constructor(sql: string, types: ColumnTypes, { names = new Map(), topics = [], lookups = [] }: RewriteOptions) {
-    this.types = types
+  constructor(sql: string, catalog: Catalog, { names = new Map(), lookups = [] }: RewriteOptions) {
+    this.catalog = catalog
     this.names = names
-    this.tableNames = new Names(topics)
-    this.lookups = new LookupWriter(lookups)
+    this.lookups = lookups
+    this.scope = new Scope(-1, null, catalog)
     this.cursor = new Cursor(sql)
     this.expressions = new ExpressionRewriter(this.cursor, this)
     this.tables = new TableRewriter(this.cursor, this.expressions, this)
   }
 
   rewrite(): RewriteResult {
-    const query = newQuery()
+    const query = newQuery(this.scope)
     const sql = this.clauses(query)
-    const formatOf = (column: string): ColumnFormat => {
-      // SQLite appends a number to a repeated name, as in `value:1`.
-      const [, name = '', repeats = '0'] = /^(.*?)(?::(\d+))?$/s.exec(column.toLowerCase()) ?? []
-      const item = query.first?.filter((candidate) => candidate?.name.toLowerCase() === name)[Number(repeats)]
-      return item ? columnTypeOf(item.term).format : this.types.get(name).format
+    const columns = combineOutputs(query.outputs)
+    return {
+      sql,
+      constructs: this.constructs,
+      lookups: this.scopes.flatMap(findLookups),
+      stored: this.tables.storedQueries,
+      uses: this.records.uses,
+      inexactKeys: [...this.inexactKeys],
+      formatOf: (column) =>
+        columns.find(({ name }) => name?.toLowerCase() === column.toLowerCase())?.type.format ?? 'plain',
     }
-    const lookups = this.scopes.flatMap((scope) => findLookups(scope, this.tableNames))
-    return { sql, constructs: this.constructs, lookups, inexactKeys: [...this.inexactKeys], formatOf }
   }
 
-  clauses(query = newQuery()): string {
+  clauses(query = newQuery(this.scope)): string {
     if (!/^(?:select|with|where)$/.test(this.cursor.word()) && !this.cursor.isAtEnd && hasDistance(this.cursor, 1))
       throw new RefusedExpression(
         'A range frame with a distance cannot take its order from a named window. Write "order by" before "range".',
       )
     const { grouping, scope } = this
     let sql = ''
-    while (!this.cursor.isAtEnd)
-      sql = this.cursor.accept('order', 'by') ? this.withOrderBy(sql, query) : `${sql} ${this.clause(query)}`
+    this.tables.readQuery(() => {
+      while (!this.cursor.isAtEnd)
+        sql = this.cursor.accept('order', 'by') ? this.withOrderBy(sql, query) : `${sql} ${this.clause(query)}`
+    })
     this.endSelect(query)
     this.grouping = grouping
     this.scope = scope
@@ -136,44 +145,42 @@ class StatementRewriter implements StatementContext, TableContext {
   }
 
   subquery(use: 'value' | 'list'): Term {
-    const query = newQuery()
+    const query = newQuery(this.scope)
     const sql = this.clauses(query)
     if (use === 'value' && (query.isCompound || !query.givesOneRow) && !/ limit 1(?: offset .*)?$/i.test(sql))
       this.constructs.add('a subquery that may give several rows (only the first one is used)')
-    const items = query.last.filter((item) => item !== null)
-    const columns =
-      items.length < query.last.length ? [this.types.unknown.holdsJson] : items.map(({ term }) => typeOf(term))
-    const { isDecimal, format } = this.typeAt(query, 0)
-    return { sql: `(${sql})`, columns, isDecimal, format }
+    const types = combineOutputs(query.outputs).map(({ type }) => type)
+    const { isDecimal = false, format = 'plain' } = types[0] ?? {}
+    return { sql: `(${sql})`, columns: types.map(({ holdsJson }) => holdsJson), isDecimal, format }
   }
 
-  table(): TableQuery {
-    const query = newQuery()
-    return { sql: this.clauses(query), first: query.firstScope, typeAt: (column) => this.typeAt(query, column) }
+  tableList(): Term {
+    return this.tables.readList()
   }
 
-  private typeAt({ first, last }: Query, column: number): ColumnType {
-    if (first === null) return columnTypeOf({ sql: '' })
-    const [own, other] = [last, first].map((items) => itemAt(items, String(column + 1)))
-    if (!own || !other) return this.types.unknown
-    return { ...columnTypeOf(own.term), isDecimal: hasDecimal([own.term, other.term]) }
+  table(position: number): { readonly sql: string; readonly columns: readonly TableColumn[] } {
+    const query = newQuery(this.scope, position)
+    const sql = this.clauses(query)
+    const columns = combineOutputs(query.outputs)
+    // Only a `select` can have extra columns.
+    return { sql, columns: query.hasValues ? columns.map((column) => ({ ...column, forms: [] })) : columns }
   }
 
-  condition(clause: 'where' | 'on'): string {
+  condition(): string {
     const read = (): string => `${this.cursor.take()} ${asCondition(this.expressions.read())}`
-    return this.grouping.ignoring(() => this.scope.readCondition(clause, read))
+    return this.grouping.ignoring(() => this.scope.readCondition(read))
   }
 
-  nested(read: () => string): string {
+  nested<T>(read: () => T): T {
     const { scope } = this
-    this.beginScope()
-    const sql = read()
+    this.beginScope(scope.parent)
+    const result = read()
     this.scope = scope
-    return sql
+    return result
   }
 
-  private beginScope(): void {
-    this.scope = new Scope(this.cursor.next.at)
+  private beginScope(parent: Scope | null): void {
+    this.scope = new Scope(this.cursor.next.at, parent, this.catalog)
     this.scopes.push(this.scope)
   }
 
@@ -196,11 +203,11 @@ class StatementRewriter implements StatementContext, TableContext {
     const { cursor, expressions } = this
     const word = cursor.word()
     if (word === 'select') return this.select(query)
-    if (cursor.accept('with')) return `with ${this.tables.readWith()}`
+    if (word === 'with') return this.tables.readWith()
     if (cursor.accept('from')) return `from ${this.tables.readFrom()}`
-    if (word === 'where') return this.condition(word)
+    if (word === 'where') return this.condition()
     if (word === 'having') return `${cursor.take()} ${asCondition(expressions.read())}`
-    if (word === 'values') return `${cursor.take()} ${cursor.list(() => expressions.read().sql).join(', ')}`
+    if (cursor.accept('values')) return `values ${cursor.list(() => this.row(query)).join(', ')}`
     if (cursor.accept('group', 'by')) return `group by ${cursor.list(() => this.readGroupKey(query)).join()}`
     if (cursor.accept('partition', 'by'))
       return `partition by ${cursor.list(() => sortKeySql(expressions.read())).join()}`
@@ -211,66 +218,60 @@ class StatementRewriter implements StatementContext, TableContext {
     return `(${sql})`
   }
 
+  private row(query: Query): string {
+    const row = this.expressions.read()
+    query.hasValues = true
+    query.outputs.push((row.parts ?? [row]).map((term, at) => ({ name: `column${at + 1}`, term })))
+    return row.sql
+  }
+
   private select(query: Query): string {
     const { cursor } = this
     this.endSelect(query)
     this.grouping = new Grouping()
-    this.beginScope()
-    // In `values … union select …`, the columns have the names that `values` gives them.
-    if (!query.isCompound) query.firstScope = this.scope
+    this.beginScope(query.outer)
     query.isDistinct = cursor.word(1) === 'distinct'
     const start = `${cursor.take()} ${/^(?:distinct|all)$/.test(cursor.word()) ? cursor.take() : ''}`
     const items = cursor.list(() => this.item())
-    query.last = items.map(({ item }) => item)
-    for (const [at, item] of query.last.entries()) {
-      if (item === null) continue
-      if (item.name !== item.term.column) this.types.define(item.name, columnTypeOf(item.term))
-      // `union`, `intersect` and `except` compare the columns of their queries.
-      const first = query.first?.[at]
-      if (!first) continue
-      if (meetsOtherType(first.term, item.term) || meetsOtherType(item.term, first.term))
-        this.constructs.add(MIXED_JSON)
-      if (item.term.isDecimal === true) this.types.define(first.name, { ...columnTypeOf(first.term), isDecimal: true })
+    const outputs = (this.scope.outputs = items.flatMap((item) => item.outputs))
+    // `union`, `intersect` and `except` compare the columns of their queries.
+    for (const [at, { term }] of outputs.entries()) {
+      const first = query.outputs[0]?.[at]?.term
+      if (first && (meetsOtherType(first, term) || meetsOtherType(term, first))) this.constructs.add(MIXED_JSON)
     }
+    query.outputs.push(outputs)
+    query.last = items.map(({ item }) => item)
     query.first ??= query.last
     query.givesOneRow = cursor.word() !== 'from'
     if (query.last.includes(null)) this.grouping.addColumn('*')
-    return `${start} ${items.map(({ sql }) => sql).join(', ')}`
+    const terms = outputs.map(({ term }) => term)
+    const extras = query.position === null ? [] : this.catalog.extraItems(query.position, terms)
+    return `${start} ${[...items.map(({ sql }) => sql), ...extras].join(', ')}`
   }
 
   /** Reads a select item. An item without an alias is named after its original text, not the rewritten SQL. */
-  private item(): { readonly sql: string; readonly item: Item } {
+  private item(): { readonly sql: string; readonly item: Item; readonly outputs: readonly Output[] } {
     const { cursor } = this
     const start = cursor.next
-    if (cursor.word() === '*' || (cursor.word(1) === '.' && cursor.word(2) === '*'))
-      return { sql: this.star(), item: null }
+    if (cursor.word() === '*' || (cursor.word(1) === '.' && cursor.word(2) === '*')) {
+      const alias = cursor.word() === '*' ? null : cursor.takeName().toLowerCase()
+      cursor.accept('.')
+      cursor.expect('*')
+      const { sql, outputs } = this.scope.expand(alias)
+      return { sql: sql ?? cursor.since(start), item: null, outputs }
+    }
     const term = this.expressions.read()
+    const written = cursor.since(start)
     if (cursor.isAtBracket) this.constructs.add('[…] after a value (it names the column, and selects no element)')
-    if (cursor.accept('as') || !(cursor.isAtEnd || AFTER_ITEM.test(cursor.word()))) {
-      const alias = cursor.takeName()
-      this.scope.outputs.push(alias)
-      return {
-        sql: `${term.sql} as ${quoteIdentifier(alias)}`,
-        item: { term, name: alias.toLowerCase(), isNamed: true },
-      }
-    }
-    const name = term.column ?? cursor.since(start)
-    this.scope.outputs.push(name)
-    const keepsName = term.column !== undefined || (term.isCollated === true && !term.sql.includes('('))
+    const isNamed = cursor.accept('as') || !(cursor.isAtEnd || AFTER_ITEM.test(cursor.word()))
+    const name = isNamed ? cursor.takeName() : (term.column ?? written)
+    const keepsName =
+      term.column === undefined ? term.isCollated === true && !term.sql.includes('(') : term.sql === written
     return {
-      sql: keepsName ? term.sql : `${term.sql} as ${quoteIdentifier(name)}`,
-      item: { term, name, isNamed: false },
+      sql: keepsName && !isNamed ? term.sql : `${term.sql} as ${quoteIdentifier(name)}`,
+      item: { term, name: isNamed ? name.toLowerCase() : name, isNamed },
+      outputs: [{ name, term }],
     }
-  }
-
-  private star(): string {
-    const { cursor, scope } = this
-    const start = cursor.next
-    const alias = cursor.word() === '*' ? null : cursor.takeName().toLowerCase()
-    cursor.accept('.')
-    cursor.expect('*')
-    scope.outputs.push({ star: alias })
-    return this.lookups.star(scope, alias) ?? cursor.since(start)
   }
 
   /** Reads an `order by` clause, and applies it to the SQL in `before`. */
@@ -333,7 +334,7 @@ class StatementRewriter implements StatementContext, TableContext {
     // `order by`, but would find it ambiguous inside a function call.
     const isPlain = this.tables.readsOnlyTopics && PLAIN_COLUMNS.includes(term.column ?? '')
     if (named === undefined && isPlain && query.last.includes(null)) return term.sql
-    return named === undefined || term.sql.includes('.') ? this.groupKey(term, query) : keyOfItem(term, named)
+    return named === undefined || term.isQualified === true ? this.groupKey(term, query) : keyOfItem(term, named)
   }
 }
 

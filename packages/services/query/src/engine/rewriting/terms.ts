@@ -3,13 +3,17 @@
 import type { Operator } from '../../comparing/comparison.ts'
 import type { ArithmeticOperator } from '../arithmetic.ts'
 import { FUNCTIONS } from '../functions.ts'
-import type { ColumnFormat } from '../messages.ts'
+import type { Column, ColumnFormat } from '../messages.ts'
 import { checkedSql, type Operand, typeOf } from './json-operands.ts'
 
 /** A rewritten SQL expression, and what is known about it. */
 export interface Term extends Operand {
   /** The lowercase column name, if the term is a bare column. */
   readonly column?: string
+  /** Whether the bare column is written with the name of its table. */
+  readonly isQualified?: boolean
+  /** The column of a topic that the term passes on unchanged. */
+  readonly origin?: Column | undefined
   /** The elements, if the term is a row such as `(a, b)`. */
   readonly parts?: readonly Term[]
   /** Whether the term has an explicit collation, which overrides our comparison rules. */
@@ -163,8 +167,14 @@ export function joinKeySql({ sql, literal }: Term): string {
 }
 
 /** Returns the SQL for a term as text, with exactly its digits. */
-export function asText({ sql, text, format }: Term): string {
-  return text ?? (format === 'number' ? `${FUNCTIONS.text}(${sql})` : sql)
+export function asText({ sql, text, format, isDecimal, literal }: Term): string {
+  const mayBeDouble = format === 'number' || (isDecimal === true && format !== 'json' && literal === undefined)
+  return text ?? (mayBeDouble ? `${FUNCTIONS.text}(${sql})` : sql)
+}
+
+/** Returns the SQL for a term as an argument of a function that writes JSON. */
+export function asJsonElement(term: Term): string {
+  return term.json ?? (term.format === 'number' ? `json(${asText(term)})` : term.sql)
 }
 
 /**
@@ -254,9 +264,9 @@ const JSON_FORMS = 5
  * Guards a column that is used as JSON, so that a non-JSON value is reported with its text, and can be skipped.
  * Expressions other than columns are not guarded.
  */
-export function onlyJson({ sql, column }: Term): string {
+export function onlyJson({ sql, column, origin }: Term): string {
   if (column === undefined) return sql
-  const otherwise = `${FUNCTIONS.notJson}(${sql}, ${Number(column === 'key' || column === 'value')})`
+  const otherwise = `${FUNCTIONS.notJson}(${sql}, ${Number(origin === 'key' || origin === 'value')})`
   return `iif(json_valid(${sql}, ${JSON_FORMS}), ${sql}, ${otherwise})`
 }
 
