@@ -1,5 +1,5 @@
 // Finds out why groups lag, for `doctor` and `group lag`.
-import { commandText, pluralize } from '@millrace/base'
+import { commandText, partitionKey, pluralize, sum } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import {
   type CheckResult,
@@ -10,6 +10,8 @@ import {
   groupPath,
   hasFinished,
   readMarkedStops,
+  readSubscription,
+  stillRead,
   toResults,
   MIN_SKEWED_LAG,
   type NodeGroups,
@@ -42,14 +44,14 @@ export async function checkGroups(
   if (endpoints.length === 0 && marked.size === 0) return []
   const responses = await Promise.allSettled(endpoints.map(listGroups))
   const suspects = responses
-    .flatMap((response) => (response.status === 'fulfilled' ? response.value.groups : []))
+    .flatMap(groupsOf)
     .filter(({ group }) => !marked.has(group))
     .filter((group) => isStuck(group) || (mayBeSkewed(group) && (group.maxLagSeconds ?? 0) >= BEHIND_SECONDS))
     .toSorted((a, b) => urgency(b) - urgency(a) || (b.stop?.since ?? '').localeCompare(a.stop?.since ?? ''))
   const stopped = toResults('groups', [...marked.values()].slice(0, MAX_EXPLAINED))
   const explained = suspects
     .slice(0, MAX_EXPLAINED - stopped.length)
-    .map((group) => explain(readsKeys ? client : null, group))
+    .map((group) => explain(client, group, { readsKeys }))
   const results = [...stopped, ...(await Promise.all(explained)).flat()]
   const more = marked.size + suspects.length - MAX_EXPLAINED
   if (more > 0)
@@ -63,8 +65,34 @@ export async function checkGroups(
     results.push(
       warning('Some groups were not checked, because a broker lacks the memory.', 'For details: millrace group lag'),
     )
+  if (results.length === 0) results.push(...(await checkUnknownLag(client, responses.flatMap(groupsOf))))
   if (results.length > 0) return results
   return [{ check: 'groups', severity: 'ok', message: 'No group has stopped or is stuck.', fix: null }]
+}
+
+function groupsOf(
+  response: PromiseSettledResult<{ readonly groups: readonly CoordinatedGroup[] }>,
+): readonly CoordinatedGroup[] {
+  return response.status === 'fulfilled' ? response.value.groups : []
+}
+
+/** A coordinator reports a partition without a leader as OK, although it cannot know the lag there. */
+async function checkUnknownLag({ admin }: Client, groups: readonly GroupSummary[]): Promise<readonly CheckResult[]> {
+  const offline = new Set(
+    (await admin.listTopics()).flatMap(({ name: topic, partitions }) =>
+      partitions.filter(({ leader }) => leader < 0).map(({ partition }) => partitionKey({ topic, partition })),
+    ),
+  )
+  if (offline.size === 0) return []
+  const idsOf = (isShare: boolean): readonly string[] =>
+    groups.filter(({ type }) => (type === 'share') === isShare).map(({ group }) => group)
+  const offsets = await Promise.all([
+    admin.groups.offsetsOfAll(idsOf(false)),
+    admin.shareGroups.offsetsOfAll(idsOf(true)),
+  ])
+  const count = offsets.flat().filter((own) => own.some((offset) => offline.has(partitionKey(offset)))).length
+  const message = `The lag of ${pluralize(count, 'group')} is unknown, because a partition has no leader.`
+  return count === 0 ? [] : [warning(message, 'For details: millrace group lag')]
 }
 
 async function listGroups(
@@ -86,16 +114,23 @@ function urgency({ stop, members }: GroupSummary): number {
   return stop?.failure ? 2 : Math.min(1, members)
 }
 
-async function explain(client: Client | null, summary: CoordinatedGroup): Promise<readonly CheckResult[]> {
+async function explain(
+  client: Client,
+  summary: CoordinatedGroup,
+  { readsKeys }: { readonly readsKeys: boolean },
+): Promise<readonly CheckResult[]> {
+  const { group, coordinator } = summary
+  const subscription = summary.members === 0 ? null : await readSubscription(client.admin, group)
   const stop = diagnoseStop(summary, Date.now())
-  if (stop !== null) return toResults('groups', [stop])
-  const { group, coordinator, sumLag } = summary
-  if (isStuck(summary)) {
-    const message = `Group ${group} makes no progress in a partition, and ${pluralize(sumLag ?? 0, 'record is', 'records are')} unread.`
+  const topic = stop?.subject?.topic
+  if (stop !== null && (topic === undefined || subscription?.has(topic) !== false)) return toResults('groups', [stop])
+  const partitions = stillRead((await getJson<GroupLag>(coordinator, groupPath(group))).partitions, subscription)
+  if (isStuck(summary) && partitions.some(({ status }) => status === 'STOP' || status === 'STALL')) {
+    const unread = sum(partitions.map(({ lag }) => lag ?? 0))
+    const message = `Group ${group} makes no progress in a partition, and ${pluralize(unread, 'record is', 'records are')} unread.`
     return [warning(message, `Find the partition and its member: millrace group lag ${commandText(group)}`)]
   }
-  const { partitions } = await getJson<GroupLag>(coordinator, groupPath(group))
-  const skew = await findSkew(client, partitions)
+  const skew = await findSkew(readsKeys ? client : null, partitions)
   const fix =
     'More members do not help. Spread the records over more keys, or speed up the member that has this partition.'
   return skew === null ? [] : [warning(`Group ${group} is behind. ${skewText(skew)}`, fix)]

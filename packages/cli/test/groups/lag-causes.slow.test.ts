@@ -141,6 +141,18 @@ describe.each(['classic', 'consumer'] as const)('with the %s protocol', (protoco
     expect((await millrace('group', 'lag', name)).stdout).toContain('They wait for the next run of this batch job.')
   })
 
+  test('a group has no problem in a topic that its members no longer read', async () => {
+    const [name, next] = [`${protocol}-dropped`, `${protocol}-next`]
+    await fill(name, ['1', 'secret'])
+    await fill(next, ['1'])
+    await expect(consumer(name).run(() => undefined)).rejects.toThrow('cannot be decoded')
+    await using deployed = cluster.client.consumer({ group: name, topics: [next], from: 'earliest', protocol })
+    void deployed.run(() => undefined)
+    await cluster.stable(name, { members: 1 })
+    expect(await doctor(name)).toEqual([])
+    expect(await lag(name)).toMatchObject({ finding: null })
+  })
+
   test('a group names the error of its handler, until it runs again', async () => {
     const name = `${protocol}-handler`
     await fill(name, ['1', '2'])
@@ -205,4 +217,15 @@ test('a group stays stopped through a restart of its coordinator, until it commi
   expect(await doctor('..')).toMatchObject([{ severity: 'problem' }])
   await cluster.client.admin.groups.alterOffsets('..', [{ topic: 'restarted', partition: 0, offset: 2 }])
   expect(await doctor('..')).toEqual([])
+})
+
+test('doctor does not clear a group whose lag is unknown', async () => {
+  await using other = await createTestCluster({ nodes: 3, http: true })
+  const { admin } = other.client
+  await admin.createTopic({ name: 'single', partitions: 1, replicationFactor: 1 })
+  await admin.groups.alterOffsets('blind', [{ topic: 'single', partition: 0, offset: 0 }])
+  await other.stop((await admin.describeTopic('single')).partitions[0]?.leader ?? 0)
+  const { stdout } = await run(['doctor', ...connectTo(other)])
+  expect(stdout).toContain('The lag of 1 group is unknown')
+  expect(stdout).not.toContain('No group has stopped')
 })

@@ -27,7 +27,7 @@ export { diagnoseRetries, lastErrorText, releaseCommand, waitingRetriesText } fr
 export { diagnoseStop, diagnoseStopMarks, hasFinished } from './judge/stopped-groups.ts'
 export { findSkew, MIN_SKEWED_LAG, type Skew, skewText } from './hot-key.ts'
 export * from './node-groups.ts'
-export { buildOverview, isLagKnown, UNKNOWN_GROUPS } from './overview.ts'
+export { buildOverview, hasController, isLagKnown, UNKNOWN_GROUPS } from './overview.ts'
 export type { Overview } from './overview.ts'
 export type {
   BrokerState,
@@ -42,6 +42,8 @@ export type {
 export type { ClusterView, History, Series } from './view.ts'
 export { watchCertificates } from './watch/certificate-watch.ts'
 export { ClusterWatch } from './watch/cluster-watch.ts'
+export { confirmedPartitions } from './watch/liveness.ts'
+export { readSubscription, stillRead } from './watch/subscriptions.ts'
 export { readMarkedStops } from './watch/marked-stops.ts'
 export { parseSamples } from './watch/metrics-text.ts'
 export { type NodeRetries, retrySchedules, withErrorMessages } from './watch/retries-reader.ts'

@@ -59,6 +59,10 @@ export function buildOverview(
   return { ...unsure, sentence: `Healthy: ${counts.join(', ')}.`, isHealthy: true }
 }
 
+export function hasController({ findings }: ClusterSnapshot): boolean {
+  return !findings.some(({ kind }) => kind === 'no-controller')
+}
+
 function knowsGroups({ gaps, groups }: ClusterSnapshot): boolean {
   return !gaps.some(({ what }) => GROUP_GAPS.test(what)) && groups.values().every(isLagKnown)
 }

@@ -117,9 +117,10 @@ export interface TopicState {
 
 export interface PartitionState {
   readonly partition: number
-  /** The leader's broker ID, or null if there is no leader. */
+  /** The leader's broker ID, or null if there is no leader or it does not respond. */
   readonly leader: number | null
   readonly replicas: readonly number[]
+  /** The in-sync replicas, without those on brokers that do not respond. */
   readonly isr: readonly number[]
   /** The log start offset, or null if unknown, for example without a leader. */
   readonly startOffset: number | null
@@ -141,7 +142,7 @@ export interface GroupState {
   /** The number of members, or null if unknown. */
   readonly members: number | null
   readonly coordinator: number | null
-  /** The topics for which the group has offsets, sorted by name. */
+  /** The topics for which the group has offsets, unless its members read only others, sorted by name. */
   readonly topics: readonly string[]
   /** Whether the group is known to have committed nothing. */
   readonly hasNoOffsets?: boolean

@@ -39,6 +39,8 @@ export interface GroupFacts extends Pick<GroupState, 'name' | 'members' | 'unrea
   readonly emptySinceMs: number | null
   /** When the group last had a member, as far as was seen. */
   readonly lastMemberMs?: number | null
+  /** When the group was last seen to commit a new offset. */
+  readonly lastCommitMs?: number | null
   readonly lostMember?: LostMember | null
   /** The finding about the error that has stopped it, if one is known. */
   readonly failure?: Finding | null
@@ -87,7 +89,8 @@ function emptyGroupFinding(group: GroupFacts, nowMs: number): Diagnosis {
   if (group.hasFinished === true) return { finding: null, because: 'has finished its last run' }
   const because = 'has no members'
   const { name, unread, emptySinceMs } = group
-  if (emptySinceMs === null || nowMs - emptySinceMs < RESTART_MS) return { finding: null, because }
+  if (emptySinceMs === null) return { finding: abandonedFinding(group, nowMs), because }
+  if (nowMs - emptySinceMs < RESTART_MS) return { finding: null, because }
   const finding: Finding = {
     ...baseFinding(group, 'group-behind'),
     severity: 'problem',
@@ -97,6 +100,21 @@ function emptyGroupFinding(group: GroupFacts, nowMs: number): Diagnosis {
     sinceMs: emptySinceMs,
   }
   return { finding, because }
+}
+
+/**
+ * Reports a group whose members have left before monitoring began. It may have been retired, so this is a warning. A
+ * consumer that assigns its partitions itself is no member, but commits.
+ */
+function abandonedFinding(group: GroupFacts, nowMs: number): Finding | null {
+  const { name, unread, behindMs, lastCommitMs } = group
+  if ((behindMs ?? 0) < RESTART_MS || nowMs - (lastCommitMs ?? -Infinity) < STUCK_MS) return null
+  return {
+    ...baseFinding(group, 'group-behind'),
+    message: `Group ${name} has no members, and ${formatLag(unread)}.`,
+    brief: 'has no members',
+    fix: 'Start its consumers, and check their logs. Delete a group that is no longer used.',
+  }
 }
 
 function stuckFinding(group: GroupFacts, stalled: readonly Position[], nowMs: number): Diagnosis {

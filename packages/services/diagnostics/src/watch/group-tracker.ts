@@ -6,6 +6,7 @@ import type { GroupFacts, Position, Timeouts } from '../judge/groups.ts'
 import { diagnoseStopMarks } from '../judge/stopped-groups.ts'
 import type { GroupState, LostMember, TopicLag } from '../snapshot.ts'
 import { Samples } from './samples.ts'
+import { stillRead, type Subscription } from './subscriptions.ts'
 import type { TopicTracker } from './topic-tracker.ts'
 
 const MINUTE_MS = 60_000
@@ -48,8 +49,9 @@ export interface TrackedPosition extends Position {
 export interface GroupMembership {
   readonly members: number
   readonly coordinator: number
-  /** The topics that the group's members subscribe to. */
+  /** The topics that the group's members subscribe to, and that must exist. */
   readonly topics?: readonly string[]
+  readonly subscription?: Subscription
 }
 
 /** Tracks a group's members, offsets and lag across refreshes. */
@@ -79,6 +81,7 @@ export class GroupTracker {
   private lagByTopic: readonly TopicLag[] = []
   private emptySinceMs: number | null = null
   private lastMemberMs: number | null = null
+  private lastCommitMs: number | null = null
   /** The lag a few minutes ago, from which the trend is computed. */
   private before: { readonly atMs: number; readonly unread: number } | null = null
   private growth: number | null = null
@@ -97,6 +100,10 @@ export class GroupTracker {
    */
   get members(): number | null {
     return this.listing.state === 'Empty' ? 0 : (this.membership?.members ?? null)
+  }
+
+  private get subscription(): Subscription {
+    return this.members === 0 ? null : (this.membership?.subscription ?? null)
   }
 
   /** Whether the offsets of the group and the ends of their partitions are known. */
@@ -144,7 +151,8 @@ export class GroupTracker {
   }
 
   /** Records the committed offsets; null if they cannot be read. */
-  recordOffsets(offsets: readonly GroupOffset[] | null, topics: ReadonlyMap<string, TopicTracker>, atMs: number): void {
+  recordOffsets(all: readonly GroupOffset[] | null, topics: ReadonlyMap<string, TopicTracker>, atMs: number): void {
+    const offsets = all && stillRead(all, this.subscription)
     const positions = new Map<string, TrackedPosition>()
     this.withoutEnd = new Set()
     for (const offset of offsets ?? []) {
@@ -159,7 +167,7 @@ export class GroupTracker {
         .entries()
         .some(([key, { committed }]) => (this.lastPositions.get(key)?.committed ?? committed) !== committed)
     )
-      this.failure = null
+      [this.failure, this.lastCommitMs] = [null, atMs]
     const hasMark = (offset: GroupOffset): offset is CommittedOffset =>
       'metadata' in offset && readStopMark(offset.metadata) !== null
     this.marked = offsets?.filter(hasMark) ?? this.marked
@@ -211,6 +219,8 @@ export class GroupTracker {
   }
 
   toFacts(): GroupFacts {
+    const topic = this.failure?.subject?.topic
+    const failure = topic !== undefined && this.subscription?.has(topic) === false ? null : this.failure
     return {
       name: this.listing.groupId,
       isShare: this.isShare,
@@ -221,8 +231,9 @@ export class GroupTracker {
       unreadGrowth: this.growth,
       emptySinceMs: this.emptySinceMs,
       lastMemberMs: this.lastMemberMs,
+      lastCommitMs: this.lastCommitMs,
       lostMember: this.lostMember,
-      failure: diagnoseStopMarks({ group: this.listing.groupId, members: this.members }, this.marked) ?? this.failure,
+      failure: diagnoseStopMarks({ group: this.listing.groupId, members: this.members }, this.marked) ?? failure,
       hasFinished: this.hasFinished,
       // A worker group's timeouts are reported by whoever knows the names of its workers.
       timeouts: this.listing.protocolType === 'connect' ? null : this.timeouts,

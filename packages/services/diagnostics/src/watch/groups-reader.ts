@@ -9,6 +9,7 @@ import { findWaitingGroups, neededTopics } from './missing-uses.ts'
 import type { OffsetSample } from './offset-history.ts'
 import { PeriodicTask, partialResults, type RefreshContext, sentence } from './refresh-context.ts'
 import { readRetries } from './retries-reader.ts'
+import { subscriptionOf } from './subscriptions.ts'
 import type { TopicTracker } from './topic-tracker.ts'
 import type { NodeEndpoints } from './traffic-reader.ts'
 
@@ -135,7 +136,12 @@ export class GroupsReader {
         const group = found[at] ?? null
         if (group !== null)
           tracker.recordMembership(
-            { members: group.members.length, coordinator: group.coordinator.id, topics: neededTopics(group) },
+            {
+              members: group.members.length,
+              coordinator: group.coordinator.id,
+              topics: neededTopics(group),
+              subscription: subscriptionOf(group),
+            },
             world.wallMs(),
           )
       }

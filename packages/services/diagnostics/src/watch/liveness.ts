@@ -10,6 +10,7 @@ import {
   TimeoutError,
 } from '@millrace/client'
 import { isUnresponsive, quorumMembers } from '@millrace/operations'
+import type { PartitionState } from '../snapshot.ts'
 
 /** How long a broker or the controller has for a request that it answers from memory. */
 export const PROBE_MS = 3_000
@@ -29,6 +30,19 @@ export async function findSilentBrokers(
       ),
     )
   return new Set((await Promise.all(probes)).flat())
+}
+
+/** Corrects the metadata of partitions: a broker that does not respond neither leads nor is in sync. */
+export function confirmedPartitions(
+  partitions: readonly PartitionState[],
+  silent: ReadonlySet<number>,
+): readonly PartitionState[] {
+  if (silent.size === 0) return partitions
+  return partitions.map((partition) => ({
+    ...partition,
+    leader: silent.has(partition.leader ?? -1) ? null : partition.leader,
+    isr: partition.isr.filter((id) => !silent.has(id)),
+  }))
 }
 
 /** The IDs of the controllers that are running without a vote. Kafka also lists brokers, but without an address. */

@@ -3,6 +3,7 @@ import type { Admin } from '@millrace/client'
 import type { Finding } from '../finding.ts'
 import { diagnoseStopMarks } from '../judge/stopped-groups.ts'
 import { partialResults } from './refresh-context.ts'
+import { readSubscription, stillRead, type Subscription } from './subscriptions.ts'
 
 const GROUPS_PER_REQUEST = 200
 
@@ -23,7 +24,10 @@ export async function readMarkedStops(
       () => undefined,
     )
     for (const [at, { groupId: group, state }] of chunk.entries()) {
-      const finding = diagnoseStopMarks({ group, members: state === 'Empty' ? 0 : null }, offsets[at] ?? [])
+      const diagnose = (subscription: Subscription): Finding | null =>
+        diagnoseStopMarks({ group, members: state === 'Empty' ? 0 : null }, stillRead(offsets[at] ?? [], subscription))
+      const marked = diagnose(null)
+      const finding = marked !== null && state === 'Stable' ? diagnose(await readSubscription(admin, group)) : marked
       if (finding !== null) found.set(group, finding)
     }
   }

@@ -15,6 +15,7 @@ import { BrokerTracker } from './broker-tracker.ts'
 import type { BrokersReader } from './brokers-reader.ts'
 import type { FindingTracker } from './finding-tracker.ts'
 import type { GroupTracker } from './group-tracker.ts'
+import { confirmedPartitions } from './liveness.ts'
 import type { RefreshContext } from './refresh-context.ts'
 import type { TopicsReader } from './topics-reader.ts'
 import type { TopicTracker } from './topic-tracker.ts'
@@ -127,7 +128,8 @@ async function topicStates(
   const states = new Map<string, TopicState>()
   for (const [name, tracker] of topics.trackers) {
     const state = tracker.state(readers.get(name) ?? [])
-    states.set(name, { ...state, risk: diagnoseTopic(tracker.toFacts(state), brokerSet) })
+    const partitions = confirmedPartitions(state.partitions, brokerSet.silent ?? new Set())
+    states.set(name, { ...state, partitions, risk: diagnoseTopic(tracker.toFacts(state), brokerSet) })
     await slices.maybeYield()
   }
   return states

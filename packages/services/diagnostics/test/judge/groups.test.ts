@@ -57,7 +57,17 @@ describe('a group', () => {
     expect(judge({ positions: [position(0, 4)] }).finding).toBeNull()
   })
 
-  it('without members is a finding only if it had some', () => {
+  it('whose members were never seen gets a warning once its records wait, unless it commits or has finished', () => {
+    const waiting = { members: 0, behindMs: 3 * MINUTE }
+    expect(judge(waiting).finding).toMatchObject({
+      severity: 'warning',
+      message: 'Group billing has no members, and 6,060 records are unread.',
+    })
+    expect(judge({ ...waiting, lastCommitMs: NOW - MINUTE }).finding).toBeNull()
+    expect(judge({ ...waiting, hasFinished: true }).finding).toBeNull()
+  })
+
+  it('that has lost its members is a problem', () => {
     expect(judge({ members: 0 })).toEqual({ finding: null, because: 'has no members' })
     const { finding } = judge({ members: 0, emptySinceMs: NOW - 12 * MINUTE })
     expect(finding?.message).toBe('Group billing has had no members for 12 min, and 6,060 records are unread.')

@@ -3,7 +3,7 @@
 import { rejects } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Draw } from '@millrace/base'
-import { createClient, type GroupConsumer } from '@millrace/client'
+import { createClient, type GroupConsumer, type GroupLag } from '@millrace/client'
 import { SeededRandom } from '@millrace/runtime'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { expect, inject, it } from 'vitest'
@@ -47,6 +47,9 @@ class Trial implements AsyncDisposable {
   /** Since when the cluster has not been healthy, or null. */
   private faultMs: number | null = null
   private groups = 0
+  /** A group that has unread records and no members. */
+  private abandoned: string | null = null
+  private readonly running = new Map<string, GroupConsumer>()
 
   constructor(cluster: TestCluster, draw: Draw) {
     this.cluster = cluster
@@ -89,6 +92,50 @@ class Trial implements AsyncDisposable {
     })
   }
 
+  /** Stops a group that has read everything, and sends records that have waited for it while the console was down. */
+  async abandonGroup(): Promise<void> {
+    const group = (this.abandoned = `abandoned-${this.groups++}`)
+    const consumer = await this.startConsumer(group, ['mails'])
+    await consumer.close()
+    await this.sendOld('mails')
+    await this.restartConsole()
+    this.faultMs ??= Date.now()
+  }
+
+  /** Deploys a version that no longer reads a topic, in which the old version has failed or left records unread. */
+  async dropTopic(hasFailed: boolean): Promise<void> {
+    const group = `deployed-${this.groups++}`
+    if (hasFailed) await rejects(this.consume({ group, bad: 1 }, 'run'), /bad record/)
+    else await (await this.startConsumer(group, ['audits', 'quiet'])).close()
+    this.running.set(group, await this.startConsumer(group, ['quiet']))
+    await this.sendOld('audits')
+  }
+
+  private async startConsumer(group: string, topics: readonly string[]): Promise<GroupConsumer> {
+    const { client } = this.cluster
+    const consumer = client.consumer({ group, topics, from: 'earliest' })
+    consumer.run(() => {}).catch((error: Error) => this.lies.add(`${group} fails: ${error.message}`))
+    await this.cluster.stable(group, { members: 1 })
+    const isRead = (topic: string, { partitions }: GroupLag): boolean =>
+      partitions.some((partition) => partition.topic === topic && partition.lag === 0)
+    await expect
+      .poll(() => client.admin.groups.lag(group), { timeout: SETTLE_MS })
+      .toSatisfy((lag: GroupLag) => topics.every((topic) => isRead(topic, lag)))
+    return consumer
+  }
+
+  private async sendOld(topic: string): Promise<void> {
+    await this.cluster.send(topic, [{ value: 'v', timestamp: Date.now() - 3_600_000 }])
+  }
+
+  async retireGroups(): Promise<void> {
+    for (const [group, consumer] of this.running) {
+      await consumer.close()
+      await this.cluster.client.admin.groups.delete(group)
+    }
+    this.running.clear()
+  }
+
   async moveCoordinator(): Promise<void> {
     const [{ coordinator } = { coordinator: { id: 1 } }] = await this.cluster.client.admin.groups.describe([
       this.failed?.group ?? '',
@@ -106,6 +153,8 @@ class Trial implements AsyncDisposable {
     await this.cluster.inSync()
     if (this.failed !== null) await this.consume({ ...this.failed, bad: -1 }, 'run')
     this.failed = null
+    if (this.abandoned !== null) await this.cluster.client.admin.groups.delete(this.abandoned)
+    this.abandoned = null
   }
 
   /** Watches until a snapshot from after the last step shows the truth, and notes each lie on the way. */
@@ -129,10 +178,15 @@ class Trial implements AsyncDisposable {
     }
   }
 
-  private findMissing({ findings, brokers }: ClusterSnapshot, sentence: string): string | null {
+  private findMissing({ findings, brokers, topics }: ClusterSnapshot, sentence: string): string | null {
     const kinds = findings.map(({ kind }) => kind as string)
     const down = brokers.filter(({ isRunning }) => !isRunning).map(({ id }) => id)
     if (down.join() !== [...this.dead].toSorted((a, b) => a - b).join()) return `the dead brokers, but [${down.join()}]`
+    const partitions = [...topics.values()].flatMap((topic) => topic.partitions)
+    if (partitions.some(({ leader, isr }) => [leader ?? -1, ...isr].some((id) => this.dead.has(id))))
+      return 'that the replicas of dead brokers are out of sync'
+    if (this.abandoned !== null && !findings.some(({ subject }) => subject?.name === this.abandoned))
+      return `that a group has no members, but "${sentence}"`
     if (
       this.dead.size > 1 &&
       !(kinds[0] === 'no-controller' && kinds.some((kind) => /no-leader|writes-refused/.test(kind)))
@@ -173,7 +227,11 @@ function drawFaults(draw: Draw): readonly (readonly Step[])[] {
     [`kill ${count} of 3 nodes`, (trial) => trial.kill(count)],
     ...draw.pick([[], [RESTART]]),
   ])
-  return shuffled(draw, [...failures, ...kills])
+  const deployments = [true, false].map((hasFailed): readonly Step[] => [
+    [`drop a topic ${hasFailed ? 'after a failure' : 'with lag'}`, (trial) => trial.dropTopic(hasFailed)],
+    ...draw.pick([[], [RESTART]]),
+  ])
+  return shuffled(draw, [...failures, ...kills, ...deployments, [['abandon a group', (trial) => trial.abandonGroup()]]])
 }
 
 it.each(Array.from({ length: inject('depth') }, (_, at) => FIRST + at))(
@@ -181,7 +239,11 @@ it.each(Array.from({ length: inject('depth') }, (_, at) => FIRST + at))(
   { timeout: 900_000 },
   async (seed) => {
     const orders = { partitions: 1, records: Array.from({ length: RECORDS }, () => ({ value: 'v' })) }
-    await using cluster = await createTestCluster({ nodes: NODES.length, http: true, topics: { orders } })
+    await using cluster = await createTestCluster({
+      nodes: NODES.length,
+      http: true,
+      topics: { orders, mails: orders, audits: orders, quiet: orders },
+    })
     const draw = new Draw(new SeededRandom(`truth ${seed}`))
     await using trial = new Trial(cluster, draw)
     await trial.settle('start')
@@ -195,6 +257,7 @@ it.each(Array.from({ length: inject('depth') }, (_, at) => FIRST + at))(
       await trial.repair()
       await trial.settle(`${done.join(', ')}, repair`)
       trial.checkQuiet(`${done.join(', ')}, repair`)
+      await trial.retireGroups()
     }
     expect([...trial.lies]).toEqual([])
   },
