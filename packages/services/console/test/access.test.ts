@@ -2,6 +2,7 @@ import type { Acl } from '@millrace/client'
 import { expect, it } from 'vitest'
 import type { AccessState } from '../src/pages/access/access-reading.ts'
 import { buildView } from '../src/pages/access/access-page.ts'
+import { aclRefusal } from '../src/pages/access/acl-panels.ts'
 import { groupAcls, aclCommand, aclText } from '../src/pages/access/acls.ts'
 import { requestFor, textOf } from './pages.ts'
 import { finding, NOW_MS, snapshot } from './snapshot.ts'
@@ -58,6 +59,14 @@ it('previews a new ACL and its command as soon as the form is complete', () => {
   expect(text).toContain('ann may read groups with prefix pay ments.')
   expect(text).toContain('millrace acl add --group &#39;pay ments&#39; --prefixed --user ann --allow read')
   expect(text).toContain('This is the first ACL for')
+})
+
+it('refuses an ACL that can never match in its preview', async () => {
+  const query = { change: 'add', user: 'bob', may: 'deny', 'op-read': '1', name: 'apple.*' }
+  const request = requestFor(snapshot(), { query })
+  const page = buildView(STATE, request, await aclRefusal(request))
+  expect(textOf(page)).toMatch(/Not possible: The name .*apple\.\*.* matches no topic/)
+  expect(page.main.text).not.toContain('action="/access/add"')
 })
 
 it("previews the removal of an ACL, and warns if it is the user's own", () => {

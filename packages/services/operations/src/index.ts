@@ -51,7 +51,7 @@ export type {
 export { toPrincipal, toUser } from './apply/file/names.ts'
 export { schemaText } from './schema-text.ts'
 export { inferSchemaType } from './schema-type.ts'
-export { checkAcls } from './unmatchable-acls.ts'
+export { checkAcls, findUnmatchableAcls } from './unmatchable-acls.ts'
 export { aclWarnings } from './apply/resources/unmatched.ts'
 export { findSharedPrefix } from './shared-prefix.ts'
 export { readTopology, StreamsApplications } from './streams-applications.ts'

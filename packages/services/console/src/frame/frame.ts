@@ -42,7 +42,7 @@ export function frame({ view, menuItem, clusterName, snapshot, problem, user, no
       <p class="top"><span>${path}</span><span>${facts}</span></p>
       ${notice !== null && html`<p class="note done" role="status">${notice}</p>`}
       ${problem !== null && snapshot !== null && unreachable(problem, snapshot)}
-      ${snapshot !== null && menuItem !== 'overview' && missingAcls(snapshot)} ${main}
+      ${snapshot !== null && menuItem !== 'overview' && generalNotes(snapshot)} ${main}
     </main>
     ${SHORTCUTS}`
   return renderDocument(`${title} · ${name}`, body, assets)
@@ -55,12 +55,12 @@ function renderAge(snapshot: ClusterSnapshot | null): Markup | string {
 }
 
 /**
- * Renders warnings about ACLs that the console's own user lacks, since any page may be incomplete without those ACLs.
- * The overview page lists the same warnings among its findings.
+ * Renders the findings for which any page may be incomplete: a lost quorum, and ACLs that the console's own user lacks.
+ * The overview lists them itself.
  */
-function missingAcls({ findings }: ClusterSnapshot): readonly Markup[] {
+function generalNotes({ findings }: ClusterSnapshot): readonly Markup[] {
   return findings
-    .filter(({ kind }) => kind === 'acl-missing')
+    .filter(({ kind }) => kind === 'acl-missing' || kind === 'no-controller')
     .map(({ message, fix }) => html`<p class="note">${message} ${fixText(fix ?? '')}</p>`)
 }
 

@@ -18,6 +18,7 @@ import { readSecret } from './cookies.ts'
 import { addForwarding, type ConsolePeers } from './forwarding.ts'
 import { addLogin, loginUrl } from './login-routes.ts'
 import { Notices } from './notices.ts'
+import { unlessDown } from './outage.ts'
 import { errorView, waitingView } from './problems.ts'
 
 /**
@@ -112,8 +113,11 @@ class PageResponder {
   async page(page: Page, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const visitor = this.visitorOf(request)
     if (visitor === null) return wantsJson(request) ? loginNeeded() : reply.redirect(loginUrl(request.url), 303)
-    const asked = await this.toPageRequest(request, visitor)
-    return this.answer(page, asked === null ? waitingView(this.deps.watch) : await page.show(asked), request, reply)
+    const { watch } = this.deps
+    const showing = this.toPageRequest(request, visitor).then((asked) =>
+      asked === null ? waitingView(watch) : page.show(asked),
+    )
+    return this.answer(page, await unlessDown(watch, showing), request, reply)
   }
 
   async change(change: Change, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
@@ -126,7 +130,7 @@ class PageResponder {
         'This console is read-only, because login is not enabled.',
         'Use the command that the page shows, or enable login.',
       )
-    const asked = await this.toPageRequest(request, visitor)
+    const asked = await unlessDown(this.deps.watch, this.toPageRequest(request, visitor))
     if (asked === null) throw new PageError(503, 'The cluster has not been read yet.', 'Try again in a few seconds.')
     const form = (request.body ?? {}) as Readonly<Record<string, string>>
     const { message, to } = await change.make({ ...asked, form })
@@ -202,7 +206,10 @@ class PageResponder {
     const snapshot =
       watch.snapshot === null || visitor === null
         ? null
-        : await visitor.visibleSnapshot(watch.snapshot).catch(() => null)
+        : await Promise.race([
+            visitor.visibleSnapshot(watch.snapshot).catch(() => null),
+            sleep(REFRESH_WAIT_MS, null, { ref: false }),
+          ])
     const text = frame({
       view,
       menuItem: page?.menuItem ?? null,

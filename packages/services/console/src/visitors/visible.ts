@@ -17,6 +17,7 @@ import {
   diagnoseRetries,
   type Finding,
   findingsAbout,
+  type Gap,
   type GroupState,
   type History,
   rankFindings,
@@ -31,25 +32,35 @@ export interface Permissions {
   /** The topics and groups that the user may describe. */
   readonly topics: ReadonlySet<string>
   readonly groups: ReadonlySet<string>
+  /** Whether `groups` is empty because they could not be listed. */
+  readonly lacksGroups?: boolean
   /** The operations besides Describe that the user may perform on each topic. Unlisted operations are denied. */
   readonly operations?: ReadonlyMap<string, readonly Acl['operation'][]>
   /** Whether the user may describe the cluster. */
   readonly seesCluster: boolean
 }
 
+const UNLISTED: Gap = { what: 'Groups', why: 'A broker does not respond.' }
+
 type Resources = Pick<ClusterSnapshot, 'topics' | 'groups'>
 
+/** Groups cannot be listed while a broker does not respond. That must not keep users from the other pages. */
+const GROUPS_IN_OUTAGE = { describableOnly: true, timeoutMs: 2_000 }
+
 /** Reads a user's permissions from the brokers, with that user's client. The console does not evaluate ACLs itself. */
-export async function readPermissions(admin: Admin): Promise<Permissions> {
+export async function readPermissions(admin: Admin, { hasSilentBroker = false } = {}): Promise<Permissions> {
   const [topics, groups, seesCluster] = await Promise.all([
     admin.listTopics({ authorizedOperations: true }),
-    admin.groups.list({ describableOnly: true }),
+    hasSilentBroker
+      ? admin.groups.list(GROUPS_IN_OUTAGE).catch(() => null)
+      : admin.groups.list({ describableOnly: true }),
     // Listing ACLs requires Describe on the cluster.
     listAcls(admin, { resourceType: 'cluster' }).then(() => true, falseIfDenied),
   ])
   return {
     topics: new Set(topics.map(({ name }) => name)),
-    groups: new Set(groups.map(({ groupId }) => groupId)),
+    groups: new Set(groups?.map(({ groupId }) => groupId)),
+    ...(groups === null && { lacksGroups: true }),
     operations: new Map(topics.map(({ name, authorizedOperations }) => [name, authorizedOperations ?? []])),
     seesCluster,
   }
@@ -61,7 +72,9 @@ export function visibleTo(snapshot: ClusterSnapshot, permissions: Permissions): 
   const topics = select(snapshot.topics, permissions.topics, (topic) => visibleTopic(topic, permissions))
   const groups = select(snapshot.groups, permissions.groups, (group) => visibleGroup(group, permissions, snapshot))
   const seesSettings = [...topics.values()].some(({ hasHiddenSettings }) => hasHiddenSettings !== true)
-  const gap = groupsGap(snapshot)
+  const all =
+    permissions.lacksGroups === true && groupsGap(snapshot) === null ? [...snapshot.gaps, UNLISTED] : snapshot.gaps
+  const gap = groupsGap({ ...snapshot, gaps: all })
   const gaps = gap === null ? [] : [{ ...gap, why: 'The console cannot read them.' }]
   return {
     ...snapshot,
@@ -71,7 +84,7 @@ export function visibleTo(snapshot: ClusterSnapshot, permissions: Permissions): 
     topicDefaults: seesSettings ? snapshot.topicDefaults : new Map(),
     groups,
     findings: visibleFindings(snapshot, { topics, groups }, permissions),
-    gaps: seesCluster ? snapshot.gaps : gaps,
+    gaps: seesCluster ? all : gaps,
   }
 }
 

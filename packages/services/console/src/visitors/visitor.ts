@@ -45,6 +45,7 @@ export class Visitor {
   private permissions: Promise<DatedPermissions> | null = null
   private reading: Promise<DatedPermissions> | null = null
   private readUntilMs = 0
+  private hasSilentBroker = false
   private seen: { readonly of: ClusterSnapshot; readonly by: Permissions; readonly snapshot: ClusterSnapshot } | null =
     null
 
@@ -59,6 +60,7 @@ export class Visitor {
   /** The part of the snapshot that the cluster would show to this user. */
   async visibleSnapshot(snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
     if (this.name === null) return snapshot
+    this.hasSilentBroker = snapshot.brokers.some(({ isSilent }) => isSilent === true)
     const by = await this.permissionsAt(snapshot.takenMs)
     if (this.seen?.of !== snapshot || this.seen.by !== by)
       this.seen = { of: snapshot, by, snapshot: visibleTo(snapshot, by) }
@@ -141,7 +143,7 @@ export class Visitor {
 
   private async readPermissions(): Promise<DatedPermissions> {
     const readMs = Date.now()
-    return { ...(await readPermissions(this.client.admin)), readMs }
+    return { ...(await readPermissions(this.client.admin, { hasSilentBroker: this.hasSilentBroker })), readMs }
   }
 }
 

@@ -112,6 +112,31 @@ describe.skipIf(!HAS_BROWSER)('the console behind an HTTPS proxy', () => {
     }
   })
 
+  it('keeps short words whole and labels beside their fields on a phone', async () => {
+    await page.setViewportSize(PHONE)
+    const brokenWords = `[...document.querySelectorAll('tbody :is(th, td)')].flatMap((cell) => {
+      const walker = document.createTreeWalker(cell, NodeFilter.SHOW_TEXT)
+      const broken = []
+      while (walker.nextNode())
+        for (const { 0: word, index } of walker.currentNode.data.matchAll(/(?<!\\S)[a-z]{2,7}(?!\\S)/gi)) {
+          const range = new Range()
+          range.setStart(walker.currentNode, index)
+          range.setEnd(walker.currentNode, index + word.length)
+          if (range.getClientRects().length > 1) broken.push(word)
+        }
+      return broken
+    })`
+    for (const path of ['/topics', '/groups', '/brokers', '/access', '/changes']) {
+      await page.goto(path)
+      expect.soft(await page.evaluate(brokenWords), path).toEqual([])
+    }
+    await page.goto('/clients?change=quota')
+    const [label, user] = await Promise.all(
+      ['[for=quota-client]', '#quota-user'].map((id) => page.locator(id).boundingBox()),
+    )
+    expect(label?.y).toBeGreaterThanOrEqual((user?.y ?? 0) + (user?.height ?? 0))
+  })
+
   it('fills in the limits of the user who is typed, and adds one more to them', async () => {
     const quotas = { producer_byte_rate: 1e6, consumer_byte_rate: 2e6 }
     await cluster.client.admin.quotas.alter([{ entity: { user: 'bob' }, quotas }])

@@ -16,14 +16,24 @@ beforeAll(async () => {
     message: 'Group billing is 33 min behind: it stops at offset 80 of partition 1 of orders.',
     subject: { type: 'group', name: 'billing', topic: 'orders', partition: 1, offset: 80, isCause: true },
   })
-  const groups = [group('billing'), group('devices', { type: 'streams', protocolType: 'streams', members: 4 })]
+  const failed = finding({
+    kind: 'group-failed',
+    severity: 'problem',
+    subject: { type: 'group', name: 'keyed', topic: 'orders', partition: 1, offset: 7, isCause: true },
+  })
+  await shop.cluster.client.admin.groups.alterOffsets('keyed', [{ topic: 'orders', partition: 1, offset: 3 }])
+  const groups = [
+    group('billing'),
+    group('keyed'),
+    group('devices', { type: 'streams', protocolType: 'streams', members: 4 }),
+  ]
   console = await startConsole({
     cluster: {
       client: createClient(shop.cluster.connection),
       nodes: shop.nodes,
       authenticator: { kind: 'open', mayChange: true },
     },
-    watch: { ...view(snapshot({ groups, findings: [stands] })), start: () => undefined, stop: () => undefined },
+    watch: { ...view(snapshot({ groups, findings: [stands, failed] })), start: () => undefined, stop: () => undefined },
     log: new MemoryLogger(),
     host: '127.0.0.1',
     port: 0,
@@ -62,6 +72,12 @@ it('says at which record a group is stuck, and leads to it', async () => {
   const words = wordsIn(page)
   expect(words).toMatch(/Members 2 Member Host Partitions billing-1 127\.0\.0\.1/)
   expect(words).toMatch(/Rebalances \d since .* joined/)
+})
+
+it('leads to a failed record that follows uncommitted ones, and says that a skip drops those too', async () => {
+  const page = await read('/groups/keyed')
+  expect(page).toContain('href="/topics/orders?open=1%3A7"')
+  expect(wordsIn(page)).toMatch(/has not committed 4 earlier records either.*Skip it and 4 earlier records…/)
 })
 
 it('does not move a group while it has members, and names them', async () => {

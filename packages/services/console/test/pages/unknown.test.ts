@@ -11,6 +11,7 @@ import { connectorPane } from '../../src/pages/pipeline/connector-pane.ts'
 import type { Chosen } from '../../src/pages/pipeline/connectors.ts'
 import { pipelinePage } from '../../src/pages/pipeline/pipeline-page.ts'
 import { consumersPage } from '../../src/pages/topic/consumers/consumers-page.ts'
+import { partitionsPage } from '../../src/pages/topic/partitions/partitions-page.ts'
 import { visibleTo } from '../../src/visitors/visible.ts'
 import { requestFor, show, textOf } from '../pages.ts'
 import { group, partition, snapshot, topic } from '../snapshot.ts'
@@ -51,6 +52,16 @@ test('the pipeline is not shown as empty if groups cannot be listed, or as healt
   expect.soft(await read(UNLISTED)).toMatch(/^The state of some connectors is unknown\./)
   const stopped = group('totals', { type: 'streams', state: 'Empty', members: 0 })
   expect.soft(await read(snapshot({ groups: [stopped] }))).toContain('1 is not fully running.')
+})
+
+test('brokers and replicas are not shown as healthy while the cluster cannot be read', async () => {
+  const problem = { sinceMs: 0, message: 'No broker responds.' }
+  const request = requestFor(snapshot({ topics: [topic('orders')] }), {
+    params: { broker: '1', topic: 'orders' },
+    problem,
+  })
+  expect.soft(textOf(await brokerPage.show(request))).toMatch(/^The state of broker 1 is unknown\./)
+  expect.soft(textOf(await partitionsPage.show(request))).toContain('the state of the replicas is unknown')
 })
 
 test('sizes and counts that are unknown are not 0', async () => {

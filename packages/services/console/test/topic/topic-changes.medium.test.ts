@@ -69,6 +69,28 @@ describe('a setting', () => {
     expect(both.text).toContain('are deleted (about 1 record now). That includes the latest record of a key.')
   })
 
+  it('is not changed if another change has given it another effect, but is after an unrelated one', async () => {
+    const { admin } = cluster.client
+    await admin.createTopic({ name: 'users', configs: { 'cleanup.policy': 'compact' } })
+    const { fields } = await openPage(settingsPage, 'users', { change: 'retention.ms', to: '1s' })
+    await admin.alterTopicConfigs('users', { 'cleanup.policy': 'compact,delete' })
+    await expect(make(changeSetting, 'users', fields)).rejects.toThrow('no longer has the effect that you saw')
+    const again = await openPage(settingsPage, 'users', { change: 'retention.ms', to: '1h' })
+    await admin.alterTopicConfigs('users', { 'compression.type': 'gzip' })
+    await cluster.send('users', [{ key: 'k', value: 'v', timestamp: 1 }])
+    expect((await make(changeSetting, 'users', again.fields)).message).toBe('retention.ms of users is 1 h now.')
+  })
+
+  it('reads a retention as the form for a new topic does, and begins with a value that it accepts', async () => {
+    await cluster.client.admin.createTopic({ name: 'typed' })
+    const preview = async (to: string) => (await openPage(settingsPage, 'typed', { change: 'retention.ms', to })).text
+    expect(await preview('7')).toContain('has no unit. Do you mean 7 days, or 7 hours?')
+    expect(await preview('1 month')).toContain('Write it in days or hours')
+    expect(await preview('forever')).toContain('--config retention.ms=-1')
+    expect((await settingsPage.show(requestOf('typed', { change: 'retention.ms' }))).main.text).toContain('value="7d"')
+    expect(await preview('7d')).toContain('It has this value already.')
+  })
+
   it('protects a topic from deletion at once', async () => {
     await cluster.client.admin.createTopic({ name: 'safe' })
     const { fields } = await openPage(settingsPage, 'safe', { change: 'delete.protection', to: 'true' })

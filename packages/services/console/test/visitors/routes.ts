@@ -11,7 +11,7 @@ export const PAGE_ROUTES: Readonly<Record<string, readonly string[]>> = {
   '/topics/:topic/partitions': ['change=delete', 'change=partitions&to=2', 'change=records&before=2999-01-01'],
   '/topics/:topic/consumers': [''],
   '/topics/:topic/scheduled': [''],
-  '/topics/:topic/settings': ['change=retention.ms&to=1000'],
+  '/topics/:topic/settings': ['change=retention.ms&to=1s'],
   '/topics/:topic/access': [''],
   '/groups': [''],
   '/groups/:group': ['change=retry', 'change=delete&rewind=start'],

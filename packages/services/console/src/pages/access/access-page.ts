@@ -7,7 +7,7 @@ import { linkSubject } from '../overview/finding-line.ts'
 import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
 import { column, type Column, dataTable, emptySection, rowHeader } from '../tables.ts'
 import { type AccessState, readAccess } from './access-reading.ts'
-import { addPanel, removePanel } from './acl-panels.ts'
+import { aclRefusal, addPanel, removePanel } from './acl-panels.ts'
 import { matchesResource, groupAcls, appliesTo, operationsText, resourceText, type AclGroup, userText } from './acls.ts'
 import { usersPart } from './users-part.ts'
 
@@ -19,10 +19,10 @@ const DEFAULT_DENY =
 export const accessPage: Page = {
   path: '/access',
   menuItem: 'access',
-  show: async (request) => buildView(await readAccess(request.visitor), request),
+  show: async (request) => buildView(await readAccess(request.visitor), request, await aclRefusal(request)),
 }
 
-export function buildView(state: AccessState, request: PageRequest): PageView {
+export function buildView(state: AccessState, request: PageRequest, refusal: string | null = null): PageView {
   const { snapshot, query, nowMs } = request
   const acls = isKnown(state.rules) ? state.rules : []
   const { user = '', on = '' } = query
@@ -38,7 +38,7 @@ export function buildView(state: AccessState, request: PageRequest): PageView {
     main: html`<h1>${renderHeading(state, groups, isAdding ? {} : query)}</h1>
       ${
         isKnown(state.rules)
-          ? html`${isAdding ? html`<div class="gap">${addPanel(acls, request)}</div>` : filterForm(query)}
+          ? html`${isAdding ? html`<div class="gap">${addPanel(acls, refusal, request)}</div>` : filterForm(query)}
             ${query['change'] === 'remove' && html`<div class="gap">${removePanel(acls, request)}</div>`}
             ${aclsTable(groups, request)}`
           : html`<p class="foot">

@@ -1,6 +1,6 @@
 import { html, type Markup } from '@millrace/base'
 import type { Acl } from '@millrace/client'
-import { toPrincipal } from '@millrace/operations'
+import { findUnmatchableAcls, toPrincipal } from '@millrace/operations'
 import { changePanel } from '../change-panel.ts'
 import { selectOptions } from '../forms.ts'
 import { buildUrl, type PageRequest } from '../page.ts'
@@ -27,7 +27,7 @@ const TYPES: Readonly<Record<Type, string>> = {
 const CLUSTER_NAME = 'kafka-cluster'
 
 /** The form for a new ACL, with a preview once it is complete. */
-export function addPanel(acls: readonly Acl[], { query, visitor }: PageRequest): Markup {
+export function addPanel(acls: readonly Acl[], refusal: string | null, { query, visitor }: PageRequest): Markup {
   const acl = parseAcl(query)
   return html`${renderForm(query)}
   ${
@@ -37,12 +37,20 @@ export function addPanel(acls: readonly Acl[], { query, visitor }: PageRequest):
         title: `${aclText(acl)}.`,
         effect: describeEffect(acl, acls),
         command: aclCommand('add', acl) ?? '',
+        refusal,
         action: { address: '/access/add', text: 'Create ACL', fields: { rule: JSON.stringify(acl) } },
         cancel: '/access',
       },
       visitor,
     )
   }`
+}
+
+/** Returns why the ACL in the form would be refused, or null. */
+export async function aclRefusal({ query, visitor }: PageRequest): Promise<string | null> {
+  const acl = query['change'] === 'add' ? parseAcl(query) : null
+  const [problem] = acl === null ? [] : (await findUnmatchableAcls(visitor.client.admin, expandAcls(acl))).values()
+  return problem === undefined ? null : `Not possible: ${problem}`
 }
 
 /** Previews the effect of removing an ACL. */

@@ -97,7 +97,8 @@ async function readSettings({ admin }: Client, id: number): Promise<BrokerSettin
 /**
  * Renders the broker's worst problem as the heading. If none was found, the heading says whether the broker is running.
  */
-function renderHeading({ id, isRunning }: BrokerState, { snapshot }: PageRequest): Markup {
+function renderHeading({ id, isRunning }: BrokerState, { snapshot, problem }: PageRequest): Markup {
+  if (problem !== null) return html`<h1>The state of broker ${id} is unknown.</h1>`
   const finding = snapshot.findings.find(({ subject }) => subject?.type === 'broker' && subject.name === String(id))
   if (finding === undefined) return html`<h1>Broker ${id} ${isRunning ? 'is running' : 'is down'}.</h1>`
   const [first = '', ...details] = finding.message.split(/(?<=\.) /)

@@ -1,5 +1,5 @@
 import { commandText, pluralize, countText, html, type Markup } from '@millrace/base'
-import type { BrokerState, ClusterSnapshot } from '@millrace/diagnostics'
+import { type BrokerState, type ClusterSnapshot, hasController } from '@millrace/diagnostics'
 import { renderFooter, parseRowLimit } from '../lists.ts'
 import { type Page, type PageRequest, type PageView, PageError } from '../page.ts'
 import { brokerTable } from './broker-table.ts'
@@ -12,6 +12,7 @@ import { progressPart } from './moves/progress.ts'
 /** Up to this many partitions, the balancing plan is computed automatically. Larger clusters compute it on request. */
 const PLANNED_PARTITIONS = 2_000
 const WORKING_MS = 2_000
+const ANSWER_MS = 3_000
 
 /** The page that lists all brokers and controllers, and shows how partitions are spread over the brokers. */
 export const brokersPage: Page = {
@@ -21,10 +22,12 @@ export const brokersPage: Page = {
     const { visitor, snapshot, cluster, query } = request
     await needsCluster(request)
     const isAsked = query['change'] === 'balance'
+    // A broker holds a request for a missing controller, and with it all later requests of this user.
+    const canAsk = request.problem === null && hasController(snapshot)
     const [controllers, moving, planning] = await Promise.all([
-      readControllers(visitor.client),
-      visitor.client.admin.reassignments().catch(() => []),
-      isAsked || isSmall(snapshot) ? planFor(request, { kind: 'balance' }) : null,
+      canAsk ? readControllers(visitor.client) : { problem: 'No active controller can be reached.' },
+      canAsk ? visitor.client.admin.reassignments(undefined, { timeoutMs: ANSWER_MS }).catch(() => []) : [],
+      isAsked || (canAsk && isSmall(snapshot)) ? planFor(request, { kind: 'balance' }) : null,
     ])
     const job = jobOf(cluster)
     const { brokers } = snapshot

@@ -75,6 +75,8 @@ function renderForm(query: PageRequest['query'], now: Quotas): Markup {
     <input type="hidden" name="change" value="quota" />
     <p class="bar">
       <label for="quota-user">User</label><input id="quota-user" name="user" value="${user}" autocomplete="off" />
+    </p>
+    <p class="bar">
       <label for="quota-client">Client ID</label
       ><input id="quota-client" name="client" value="${client}" autocomplete="off" />
     </p>

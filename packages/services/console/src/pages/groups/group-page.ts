@@ -130,18 +130,19 @@ interface Stuck {
   readonly offset: number
   /** Whether the record is known to be the one that fails, and not just the first of several. */
   readonly isCause: boolean
+  /** How many offsets before it are not committed, as when records of different keys are handled concurrently. */
+  readonly earlier: number
 }
 
 /** The record at which the group is stuck, if it still is. */
 function findStuck({ partitions }: GroupDetails, { finding }: GroupDiagnosis): Stuck | null {
   const { topic, partition, offset, isCause = false } = finding?.subject ?? {}
-  const topicPartition = partitions.find(
-    (entry) =>
-      entry.topic === topic &&
-      entry.partition === partition &&
-      (entry.offset === offset || firstUnreadOffset(entry) === offset),
-  )
-  return topicPartition === undefined || offset === undefined ? null : { topicPartition, offset, isCause }
+  const topicPartition = partitions.find((entry) => entry.topic === topic && entry.partition === partition)
+  const next = topicPartition === undefined ? null : firstUnreadOffset(topicPartition)
+  if (topicPartition === undefined || offset === undefined || next === null) return null
+  if (topicPartition.offset === offset) return { topicPartition, offset, isCause, earlier: 0 }
+  const isStuck = next === offset || (next < offset && finding?.kind === 'group-failed')
+  return isStuck ? { topicPartition, offset, isCause, earlier: offset - next } : null
 }
 
 function renderBar({ name, members, isShare }: GroupDetails, stuck: Stuck | null): Markup {
@@ -154,7 +155,7 @@ function renderBar({ name, members, isShare }: GroupDetails, stuck: Stuck | null
       id="skip"
       class="b"
       href="${buildUrl(['groups', name], { rewind: stuck.offset + 1, of: partitionLabel(stuck.topicPartition), unread: 'skip' })}"
-      >Skip it…</a
+      >${stuck.earlier === 0 ? 'Skip it…' : `Skip it and ${pluralize(stuck.earlier, 'earlier record')}…`}</a
     >`
   const record =
     stuck !== null &&
@@ -164,7 +165,18 @@ function renderBar({ name, members, isShare }: GroupDetails, stuck: Stuck | null
       ${skip}`
   const remove =
     members.length === 0 && html`<a class="b" href="${buildUrl(['groups', name], { change: 'delete' })}">Delete…</a>`
-  return record === false && remove === false ? html`` : html`<p class="bar">${record} ${remove}</p>`
+  const advice =
+    skip !== false &&
+    stuck !== null &&
+    stuck.earlier > 0 &&
+    html`<p>
+      The group has not committed ${pluralize(stuck.earlier, 'earlier record')} either. To skip only the one that fails,
+      first run the consumer with <code>concurrency: 1</code> until it stops there.
+    </p>`
+  return record === false && remove === false
+    ? html``
+    : html`${advice}
+        <p class="bar">${record} ${remove}</p>`
 }
 
 function deletePanel(group: GroupDetails, { visitor }: PageRequest): Markup {

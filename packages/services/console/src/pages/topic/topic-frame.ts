@@ -10,7 +10,7 @@ import {
   sizeText,
   speedText,
 } from '@millrace/base'
-import type { ClusterSnapshot, TopicState } from '@millrace/diagnostics'
+import { type ClusterSnapshot, confirmedPartitions, type TopicState } from '@millrace/diagnostics'
 import { buildUrl, messagesPath, type PageRequest, type PageView, PageError } from '../page.ts'
 import { keptText } from '../topics/topics-page.ts'
 import { remoteText } from './remote-size.ts'
@@ -40,20 +40,22 @@ export async function lookUpTopic({ params, snapshot, visitor }: PageRequest): P
   // Do not describe a schedule topic, because that request would create it.
   const found = scheduleTarget(name) === null ? await visitor.client.admin.describeTopic(name).catch(() => null) : null
   if (found === null) throw unknownTopic(name, snapshot)
+  const silent = new Set(snapshot.brokers.filter(({ isSilent }) => isSilent === true).map(({ id }) => id))
+  const partitions = found.partitions.map(({ partition, leader, replicas, isr }) => ({
+    partition,
+    leader: leader < 0 ? null : leader,
+    replicas,
+    isr,
+    startOffset: null,
+    endOffset: null,
+    bytes: null,
+  }))
   return {
     name,
     id: found.topicId,
     isInternal: found.internal,
     restores: restoreCount(found),
-    partitions: found.partitions.map(({ partition, leader, replicas, isr }) => ({
-      partition,
-      leader: leader < 0 ? null : leader,
-      replicas,
-      isr,
-      startOffset: null,
-      endOffset: null,
-      bytes: null,
-    })),
+    partitions: confirmedPartitions(partitions, silent),
     bytesOnDisks: null,
     recordsPerSecond: null,
     writtenPerSecond: null,

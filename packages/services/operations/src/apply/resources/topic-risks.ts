@@ -165,12 +165,13 @@ interface TopicChange {
 
 /**
  * Describes each risk of changing one topic as a sentence fragment, for callers without a cluster file. Rejects if the
- * partition count is invalid.
+ * partition count is invalid. `counts` adds how many records are affected now.
  */
 export async function describeTopicRisks(
   admin: Admin,
   name: string,
   { changes, partitions }: TopicChange,
+  { counts = true }: { readonly counts?: boolean } = {},
 ): Promise<readonly string[]> {
   const topic = await admin.describeTopic(name)
   const fields = Object.entries(changes).map(([key, to]) => ({ name: key, from: null, to }))
@@ -181,6 +182,7 @@ export async function describeTopicRisks(
     await admin.createPartitions(name, partitions, { validateOnly: true })
     risks.push(routingRisk(topic, partitions))
   }
+  if (!counts) return risks.map(({ message }) => message)
   return Promise.all(
     risks.map(async (risk) => {
       const records = (await risk.count?.({ admin }).catch(() => null)) ?? null

@@ -1,4 +1,4 @@
-import { commandText, pluralize, countText, html, type Markup, settingValue } from '@millrace/base'
+import { commandText, pluralize, countText, html, type Markup } from '@millrace/base'
 import type { NewTopic } from '@millrace/client'
 import { changePanel } from '../../change-panel.ts'
 import { rejectionReason } from '../../failures.ts'
@@ -14,7 +14,7 @@ import {
   type PageView,
   PageError,
 } from '../../page.ts'
-import { settingText } from '../settings/setting-text.ts'
+import { parseSetting, settingText } from '../settings/setting-text.ts'
 
 /** The fields of the form for a new topic. An empty field means the broker default. */
 interface TopicForm {
@@ -94,14 +94,8 @@ function countProblem(field: string, text: string, max: number): string | null {
   return isValid ? null : `${field}: “${text}” is not a number from 1 to ${countText(max)}.`
 }
 
-/** Reads a retention as milliseconds. Nothing in the form suggests milliseconds, so a number needs a unit. */
-function retentionOf(text: string): ReturnType<typeof settingValue> {
-  if (text === '') return text
-  if (/^(-1|forever|unlimited|no limit)$/i.test(text)) return '-1'
-  if (/^[\d.]+$/.test(text)) return { problem: 'has no unit', fix: `Do you mean ${text} days, or ${text} hours?` }
-  const value = settingValue('retention.ms', text)
-  if (typeof value !== 'string' || /^\d+$/.test(value)) return value
-  return { problem: 'is not an exact duration', fix: 'Write it in days or hours, such as 30 days, or write forever.' }
+function retentionOf(text: string): ReturnType<typeof parseSetting> {
+  return text === '' ? text : parseSetting('retention.ms', text)
 }
 
 function renderForm({ name, partitions, replicas, kept, policy }: TopicForm): Markup {

@@ -1,5 +1,5 @@
 import { countText, durationText, html, type Markup, type MarkupPart, pluralize, sizeText } from '@millrace/base'
-import type { ClusterSnapshot, PartitionState, TopicState } from '@millrace/diagnostics'
+import type { PartitionState, TopicState } from '@millrace/diagnostics'
 import { renderFooter, parseRowLimit } from '../../lists.ts'
 import { buildUrl, messagesPath, type Page, type PageRequest, type PageView } from '../../page.ts'
 import { column, type Column, dataTable, rowHeader } from '../../tables.ts'
@@ -26,7 +26,7 @@ const PANELS = new Map<string, (topic: TopicState, request: PageRequest) => Mark
 export const partitionsPage: Page = { path: '/topics/:topic/partitions', menuItem: 'topics', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
-  const { query, snapshot } = request
+  const { query } = request
   const panel = PANELS.get(query['change'] ?? '')
   const topic = await (panel === undefined ? resolveTopic(request) : liveTopic(request))
   const sorted = topic.partitions.toSorted((a, b) => needOf(b) - needOf(a) || a.partition - b.partition)
@@ -35,7 +35,7 @@ async function view(request: PageRequest): Promise<PageView> {
   return topicView(topic, request, {
     tab: 'partitions',
     ...(panel !== undefined && { refreshMs: Infinity }),
-    main: html`${panel !== undefined && (await panel(topic, request))} ${renderTable(topic, rows, snapshot)}
+    main: html`${panel !== undefined && (await panel(topic, request))} ${renderTable(topic, rows, request)}
     ${rows.length < sorted.length && renderFooter(['topics', topic.name, 'partitions'], query, counts)}
     ${renderActions(topic)}`,
     data: { topic: topic.name, total: sorted.length, partitions: rows },
@@ -59,7 +59,11 @@ function renderActions({ name }: TopicState): Markup {
   </p>`
 }
 
-function renderTable(topic: TopicState, rows: readonly PartitionState[], { brokers }: ClusterSnapshot): Markup {
+function renderTable(
+  topic: TopicState,
+  rows: readonly PartitionState[],
+  { snapshot: { brokers }, problem }: PageRequest,
+): Markup {
   const ids = [...new Set([...brokers.map(({ id }) => id), ...rows.flatMap(({ replicas }) => replicas)])].toSorted(
     (a, b) => a - b,
   )
@@ -71,7 +75,7 @@ function renderTable(topic: TopicState, rows: readonly PartitionState[], { broke
   })
   const link = (partition: number): Markup =>
     html`<a href="${buildUrl(messagesPath(topic.name), { partition })}">${partition}</a>`
-  const note = stateOf(topic.partitions)
+  const note = problem === null ? stateOf(topic.partitions) : 'the state of the replicas is unknown'
   return dataTable({ style: hasColumns ? 'map' : '', caption: 'Replica assignment', note }, rows, [
     rowHeader('Partition', ({ partition }) => link(partition)),
     ...(hasColumns ? ids.map(replicaColumn) : BROKER_COLUMNS),

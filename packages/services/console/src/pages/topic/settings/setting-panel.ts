@@ -1,4 +1,5 @@
-import { commandText, html, type Markup, settingValue } from '@millrace/base'
+import { hash } from 'node:crypto'
+import { commandText, html, type Markup } from '@millrace/base'
 import type { Client, ConfigEntry } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
 import { describeTopicRisks } from '@millrace/operations'
@@ -6,7 +7,15 @@ import type { Visitor } from '../../../visitors/visitor.ts'
 import { changePanel } from '../../change-panel.ts'
 import { rejectionReason } from '../../failures.ts'
 import { buildUrl } from '../../page.ts'
-import { describeEffect, describeRisk, inheritedValue, settingText } from './setting-text.ts'
+import {
+  describeEffect,
+  describeRisk,
+  inheritedValue,
+  parseSetting,
+  settingText,
+  type SettingChange,
+  typedSetting,
+} from './setting-text.ts'
 
 interface PanelOptions {
   readonly topic: TopicState
@@ -22,7 +31,7 @@ export async function settingPanel(setting: ConfigEntry, options: PanelOptions):
   const isReset = query['reset'] === '1'
   const typed = query['to']?.trim() ?? ''
   if (!isReset && typed === '') return renderQuestion(setting, options, null)
-  const to = isReset ? null : settingValue(setting.name, typed)
+  const to = isReset ? null : parseSetting(setting.name, typed)
   if (to !== null && typeof to === 'object')
     return renderQuestion(setting, options, `${typed} ${to.problem}. ${to.fix}`)
   return renderPreview(setting, to, options)
@@ -40,7 +49,14 @@ function renderQuestion(setting: ConfigEntry, { topic, query, isAll }: PanelOpti
       ${isAll && html`<input type="hidden" name="show" value="all" />`}
       <input type="hidden" name="change" value="${name}" />
       <label for="to">New value</label>
-      <input id="to" name="to" class="grow mono" value="${query['to'] ?? value}" required autofocus />
+      <input
+        id="to"
+        name="to"
+        class="grow mono"
+        value="${query['to'] ?? typedSetting(name, value ?? '')}"
+        required
+        autofocus
+      />
       <button class="go">Preview</button>
     </form>
     <p class="bar">
@@ -52,21 +68,41 @@ function renderQuestion(setting: ConfigEntry, { topic, query, isAll }: PanelOpti
 }
 
 function exampleValue(name: string): string {
+  if (name.endsWith('retention.ms')) return 'Enter a duration such as 3d or 12h, or forever.'
   if (name.endsWith('.ms')) return 'Enter milliseconds, or a duration such as 3d or 12h.'
   return name.endsWith('.bytes') ? 'Enter bytes, or a size such as 10GB.' : ''
+}
+
+function toChange(setting: ConfigEntry, to: string | null, { partitions, settings }: TopicState): SettingChange {
+  const { name, value } = setting
+  const replicas = partitions[0]?.replicas.length ?? 1
+  return { name, from: value ?? '', to: to ?? inheritedValue(setting) ?? '', replicas, settings }
+}
+
+/**
+ * Hashes what a preview says about a change, which also depends on other settings and on the replicas. Record counts are
+ * left out, because they change all the time.
+ */
+export async function effectDigest(
+  setting: ConfigEntry,
+  to: string | null,
+  { topic, client }: Pick<PanelOptions, 'topic' | 'client'>,
+): Promise<string> {
+  const change = toChange(setting, to, topic)
+  const losses = await describeTopicRisks(
+    client.admin,
+    topic.name,
+    { changes: { [setting.name]: to } },
+    { counts: false },
+  )
+  return hash('sha256', JSON.stringify([change.to, describeEffect(change, losses), describeRisk(change)]))
 }
 
 async function renderPreview(setting: ConfigEntry, to: string | null, options: PanelOptions): Promise<Markup> {
   const { topic, client, visitor, isAll } = options
   const { name, value, documentation } = setting
-  const then = to ?? inheritedValue(setting) ?? ''
-  const change = {
-    name,
-    from: value ?? '',
-    to: then,
-    replicas: topic.partitions[0]?.replicas.length ?? 1,
-    settings: topic.settings,
-  }
+  const change = toChange(setting, to, topic)
+  const effect = await effectDigest(setting, to, options)
   // Removing an override counts as a change even if its value equals the default. Without the override, the topic
   // follows future changes to the default.
   const isUnchanged = to === null ? setting.source !== 'topic' : to === value
@@ -79,14 +115,14 @@ async function renderPreview(setting: ConfigEntry, to: string | null, options: P
   return changePanel(
     {
       title: to === null ? `Reset ${name} of ${topic.name} to the default` : `Set ${name} of ${topic.name}`,
-      rows: [{ name, from: settingText(name, value), to: settingText(name, then) }],
+      rows: [{ name, from: settingText(name, value), to: settingText(name, change.to) }],
       effect: describeEffect(change, losses) ?? documentation,
       command: `millrace topic alter ${commandText(topic.name)} ${argument}`,
       refusal,
       action: {
         address: buildUrl(['topics', topic.name, 'settings']),
         text: to === null ? 'Reset to default' : `Set to ${settingText(name, to)}`,
-        fields: { id: topic.id, name, from: value ?? '', ...(to !== null && { to }) },
+        fields: { id: topic.id, name, from: value ?? '', effect, ...(to !== null && { to }) },
       },
       cancel: buildUrl(['topics', topic.name, 'settings'], { show: isAll ? 'all' : null }),
     },

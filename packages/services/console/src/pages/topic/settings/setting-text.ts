@@ -1,4 +1,4 @@
-import { pluralize, quantityText } from '@millrace/base'
+import { pluralize, quantityText, settingValue } from '@millrace/base'
 import type { ConfigEntry } from '@millrace/client'
 
 const UNITS: readonly (readonly [ending: string, ms: number])[] = [
@@ -14,6 +14,27 @@ export function settingText(name: string, value: string | null): string {
   return name === 'compression.type' && value === 'producer' ? 'as the producer' : (quantityText(name, value) ?? value)
 }
 
+const RETENTION = /(?:^|\.)retention\.ms$/
+const TYPED_UNITS = Object.entries({ d: 86_400_000, h: 3_600_000, min: 60_000, s: 1_000, ms: 1 })
+
+/** Reads what was typed as a setting's value. A retention needs a unit, because 7 ms would delete all records. */
+export function parseSetting(name: string, text: string): ReturnType<typeof settingValue> {
+  if (name.includes('retention.') && /^(?:forever|unlimited|no limit)$/i.test(text)) return '-1'
+  if (!RETENTION.test(name) || /^(?:-[12]|0)$/.test(text)) return settingValue(name, text)
+  if (/^\+?[\d.]+$/.test(text)) return { problem: 'has no unit', fix: `Do you mean ${text} days, or ${text} hours?` }
+  const value = settingValue(name, text)
+  if (typeof value !== 'string' || /^\d+$/.test(value)) return value
+  return { problem: 'is not an exact duration', fix: 'Write it in days or hours, such as 30 days, or write forever.' }
+}
+
+/** Returns a value as a form shows it, so that `parseSetting` reads the same value. */
+export function typedSetting(name: string, value: string): string {
+  if (!RETENTION.test(name) || !(Number(value) > 0)) return value
+  if (!Number.isSafeInteger(Number(value))) return 'forever'
+  const [unit, ms] = TYPED_UNITS.find(([, size]) => Number(value) % size === 0) ?? ['ms', 1]
+  return `${Number(value) / ms}${unit}`
+}
+
 /**
  * Returns the value that the topic would inherit without an override, converted to the topic setting's unit. Returns
  * null if the cluster does not report it.
@@ -25,7 +46,7 @@ export function inheritedValue({ name, synonyms = [] }: ConfigEntry): string | n
   return factor === 1 || Number(next.value) < 0 ? next.value : String(Number(next.value) * factor)
 }
 
-interface Change {
+export interface SettingChange {
   readonly name: string
   readonly from: string
   readonly to: string
@@ -38,7 +59,7 @@ interface Change {
  * Describes the effects of a change that the setting's documentation does not cover. `losses` says what it deletes, in
  * the words of the CLI.
  */
-export function describeEffect(change: Change, losses: readonly string[]): string | null {
+export function describeEffect(change: SettingChange, losses: readonly string[]): string | null {
   const { name } = change
   const isRetention = name.startsWith('retention.') || name === 'cleanup.policy'
   const rest = isRetention ? describeRetention(change, { isLoss: losses.length > 0 }) : describeOther(change)
@@ -47,7 +68,7 @@ export function describeEffect(change: Change, losses: readonly string[]): strin
 }
 
 function describeRetention(
-  { name, from, to, settings }: Change,
+  { name, from, to, settings }: SettingChange,
   { isLoss }: { readonly isLoss: boolean },
 ): string | null {
   const isPolicy = name === 'cleanup.policy'
@@ -64,7 +85,7 @@ function describeRetention(
   ].join(' ')
 }
 
-function describeOther({ name, to, replicas }: Change): string | null {
+function describeOther({ name, to, replicas }: SettingChange): string | null {
   if (name === 'min.insync.replicas' && Number(to) === replicas && replicas > 1)
     return 'When one broker stops, writes with acks=all are rejected until it is back.'
   if (name === 'remote.storage.enable')
@@ -78,7 +99,7 @@ function describeOther({ name, to, replicas }: Change): string | null {
 }
 
 /** Returns a warning if a change is clearly harmful, or null. */
-export function describeRisk({ name, to, replicas }: Change): string | null {
+export function describeRisk({ name, to, replicas }: SettingChange): string | null {
   return name === 'min.insync.replicas' && Number(to) > replicas
     ? `Not possible: the topic has ${pluralize(replicas, 'replica')}, so all writes with acks=all would be rejected.`
     : null

@@ -16,7 +16,7 @@ import { column, dataTable, rowHeader } from '../../tables.ts'
 import { problemNote } from '../problem-note.ts'
 import { liveTopic, sameTopic } from '../live-topic.ts'
 import { resolveTopic, topicView } from '../topic-frame.ts'
-import { settingPanel } from './setting-panel.ts'
+import { effectDigest, settingPanel } from './setting-panel.ts'
 import { inheritedValue, settingText } from './setting-text.ts'
 
 /** The settings that brokers list only for a topic that has them. */
@@ -114,7 +114,7 @@ export const changeSetting: Change = { path: '/topics/:topic/settings', make: ch
 async function change(request: ChangeRequest): Promise<ChangeResult> {
   const topic = await sameTopic(request)
   const { form, visitor } = request
-  const { name = '', from = '', to = null } = form
+  const { name = '', from = '', to = null, effect } = form
   const setting = (await readSettings(request, topic)).find((entry) => entry.name === name)
   if (setting === undefined) throw new PageError(404, `Topics have no setting ${name}.`)
   if ((setting.value ?? '') !== from)
@@ -122,6 +122,12 @@ async function change(request: ChangeRequest): Promise<ChangeResult> {
       409,
       `${name} of ${topic.name} was changed meanwhile: it is ${settingText(name, setting.value)} now.`,
       'Go back and preview the change again.',
+    )
+  if (effect !== undefined && effect !== (await effectDigest(setting, to, { topic, client: visitor.client })))
+    throw new PageError(
+      409,
+      `Topic ${topic.name} was changed meanwhile, so setting ${name} no longer has the effect that you saw.`,
+      'Nothing was changed. Go back and preview the change again.',
     )
   await visitor.client.admin.alterTopicConfigs(topic.name, { [name]: to })
   const what = to === null ? 'was reset to its default' : `is ${settingText(name, to)} now`
