@@ -6,7 +6,8 @@ import { createTestCluster } from '@millrace/testing'
 import { Client, DatabaseError } from 'pg'
 import { expect, inject, it } from 'vitest'
 import { addFunctions } from '../src/engine/functions.ts'
-import { rewriteWithIndexes } from '../src/engine/joins.ts'
+import { createIndexes, rewriteWithIndexes } from '../src/engine/joins.ts'
+import { createTableSql } from '../src/engine/messages.ts'
 import { rewriteStatement } from '../src/engine/rewriting/statement.ts'
 import { VERIFIED } from '../src/engine/rewriting/verified.ts'
 import { RecordDecoder, runQuery } from '../src/index.ts'
@@ -47,7 +48,9 @@ async function outcome(run: () => Promise<readonly (readonly Cell[])[]>): Promis
 }
 
 function runInProcess(db: DatabaseSync, table: string, sql: string): readonly (readonly Cell[])[] {
-  const statement = db.prepare(rewriteWithIndexes(sql, { topics: [table] }).sql)
+  const rewritten = rewriteWithIndexes(sql, { topics: [table] })
+  createIndexes(db, rewritten.indexes)
+  const statement = db.prepare(rewritten.sql)
   statement.setReadBigInts(true)
   return statement.all().map((row) => Object.values(row))
 }
@@ -72,10 +75,10 @@ it.skipIf(!HAS_SERVERS)('a query gives the rows that PostgreSQL gives, and fails
       values.map((value) => ({ value })),
     )
     await postgres.query(`create table ${table} ("offset" integer, value json)`)
-    db.exec(`create table ${table} (offset integer, value text)`)
+    db.exec(createTableSql(table))
     for (const [offset, value] of values.entries()) {
       await postgres.query(`insert into ${table} values ($1, $2)`, [offset, value])
-      db.prepare(`insert into ${table} values (?, ?)`).run(offset, value)
+      db.prepare(`insert into ${table} (offset, value) values (?, ?)`).run(offset, value)
     }
     let withRows = 0
     for (let at = 0; at < QUERIES_PER_TABLE; at++) {

@@ -55,7 +55,7 @@ export const DECIMAL_TYPE = /\bas\s+(?:decimal|numeric)\b/i
 const KEEPS_TYPE = /^(?:sum|min|max|abs|floor|ceil|ceiling|trunc|mod|coalesce|ifnull|nullif|iif|lag|lead|\w+_value)$/
 
 /** Text that is cut from a decimal, as by `replace(price, '$', '')`, is a decimal too. */
-const EDITS_TEXT = /^(?:concat|replace|substr|substring|[lr]?trim|upper|lower)$/
+export const EDITS_TEXT = /^(?:concat|replace|substr|substring|[lr]?trim|upper|lower)$/
 
 export function givesDecimal({ name, values, rest }: Call): boolean {
   if (name === 'cast')

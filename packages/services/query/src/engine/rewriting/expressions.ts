@@ -4,7 +4,7 @@ import { type ArithmeticOperator, isArithmetic } from '../arithmetic.ts'
 import { FUNCTIONS } from '../functions.ts'
 import type { ShownNames } from '../messages.ts'
 import { tokenize } from '../../tokens.ts'
-import { callSql, formatOfCall, givesDecimal, READS_JSON, selectorCallSql } from './calls.ts'
+import { callSql, EDITS_TEXT, formatOfCall, givesDecimal, READS_JSON, selectorCallSql } from './calls.ts'
 import { columnTypeOf } from './column-types.ts'
 import type { Cursor } from './cursor.ts'
 import type { Grouping } from './grouping.ts'
@@ -119,7 +119,13 @@ export class ExpressionRewriter {
     const isCollated = left.isCollated === true || right.isCollated === true
     if (level === FIELD) return { ...this.field(left, sign, right), isCollated }
     if (sign === '||')
-      return { sql: concatSql(left, right), isCollated, isConcatenation: true, isDecimal: hasDecimal([left, right]) }
+      return {
+        sql: concatSql(left, right),
+        isCollated,
+        isConcatenation: true,
+        isText: true,
+        isDecimal: hasDecimal([left, right]),
+      }
     return { sql: `${asCondition(left)} ${sign} ${asCondition(right)}`, isCollated, isCondition: true }
   }
 
@@ -341,7 +347,8 @@ export class ExpressionRewriter {
     if (name === 'json_extract' && values.length === 2)
       return fieldTerm(callSql(call), `(${onlyJson(values[0] as Term)}) -> (${values[1]?.sql})`)
     const [sql, text] = [selectorCallSql(call, (term) => term.sql), selectorCallSql(call, asText)]
-    if (sql === null || text === null) return { sql: callSql(call), isCondition: name === 'exists', ...type }
+    if (sql === null || text === null)
+      return { sql: callSql(call), isCondition: name === 'exists', isText: EDITS_TEXT.test(name), ...type }
     return { sql, text, ...type, isJson: /^(?:coalesce|ifnull)$/.test(name) && givesJson(values) }
   }
 

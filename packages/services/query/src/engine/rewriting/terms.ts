@@ -22,6 +22,8 @@ export interface Term extends Operand {
   readonly isJson?: boolean
   /** Whether the term is the result of `->>`. */
   readonly isField?: boolean
+  /** Whether the term always evaluates to text or null. */
+  readonly isText?: boolean
   /** Whether the term is the result of `||`. */
   readonly isConcatenation?: boolean
   /**
@@ -167,7 +169,8 @@ export function joinKeySql({ sql, literal }: Term): string {
 }
 
 /** Returns the SQL for a term as text, with exactly its digits. */
-export function asText({ sql, text, format, isDecimal, literal }: Term): string {
+export function asText({ sql, text, format, isDecimal, isText, literal }: Term): string {
+  if (isText === true) return sql
   const mayBeDouble = format === 'number' || (isDecimal === true && format !== 'json' && literal === undefined)
   return text ?? (mayBeDouble ? `${FUNCTIONS.text}(${sql})` : sql)
 }
