@@ -36,7 +36,7 @@ const QUESTIONS: readonly Question[] = [
     answer: [/All topics are available, but /, /promo-codes has only one replica/, /billing\t.*\t90\t/],
   },
   { question: 'What is in this topic?', clicks: ['Topics', 'orders'], answer: ['order 269', 'customer-9'] },
-  { question: 'Why is this group behind?', clicks: ['billing'], answer: ['no members, and 90 records wait'] },
+  { question: 'Why is this group behind?', clicks: ['billing'], answer: ['no members, and 90 records are unread'] },
   { question: 'Who is noisy?', clicks: [], answer: ['web-tracker'] },
   { question: 'Who deleted the topic?', clicks: [], answer: [/mara\s+deleted topic order-events/] },
   { question: 'Which topics are at risk?', clicks: ['Topics'], answer: [/promo-codes\s+one replica/] },
