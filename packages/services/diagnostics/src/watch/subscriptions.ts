@@ -1,8 +1,8 @@
 import type { Admin, GroupDescription } from '@millrace/client'
 
 /**
- * The topics that a group reads now, or null if that is unknown, as without members or during a rebalance. A group keeps
- * its offsets of other topics until they expire, but their lag and their stop marks are no longer a problem.
+ * The topics that a group reads now, or null if that is unknown, as without members or during a rebalance. A group
+ * keeps its offsets of other topics until they expire, but their lag and their stop marks are no longer a problem.
  */
 export type Subscription = ReadonlySet<string> | null
 

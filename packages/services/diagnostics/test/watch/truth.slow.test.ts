@@ -3,10 +3,10 @@
 import { rejects } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Draw } from '@millrace/base'
-import { createClient, type GroupConsumer, type GroupLag } from '@millrace/client'
+import { createClient, type GroupConsumer } from '@millrace/client'
 import { SeededRandom } from '@millrace/runtime'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
-import { expect, inject, it } from 'vitest'
+import { expect, inject, it, vi } from 'vitest'
 import { buildOverview, type ClusterSnapshot, ClusterWatch } from '../../src/index.ts'
 import { nodeEndpoints } from '../node-endpoints.ts'
 
@@ -116,11 +116,11 @@ class Trial implements AsyncDisposable {
     const consumer = client.consumer({ group, topics, from: 'earliest' })
     consumer.run(() => {}).catch((error: Error) => this.lies.add(`${group} fails: ${error.message}`))
     await this.cluster.stable(group, { members: 1 })
-    const isRead = (topic: string, { partitions }: GroupLag): boolean =>
-      partitions.some((partition) => partition.topic === topic && partition.lag === 0)
-    await expect
-      .poll(() => client.admin.groups.lag(group), { timeout: SETTLE_MS })
-      .toSatisfy((lag: GroupLag) => topics.every((topic) => isRead(topic, lag)))
+    const hasReadAll = async (): Promise<boolean> => {
+      const { partitions } = await client.admin.groups.lag(group)
+      return topics.every((name) => partitions.some(({ topic, lag }) => topic === name && lag === 0))
+    }
+    await vi.waitUntil(hasReadAll, { timeout: SETTLE_MS })
     return consumer
   }
 

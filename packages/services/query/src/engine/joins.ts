@@ -16,8 +16,8 @@ interface Index {
 
 /**
  * Rewrites a statement so that its joins and subqueries look up rows instead of comparing all pairs of records, and
- * returns the statements that create the indexes and tables for that. It offers SQLite every possible lookup in an empty database,
- * where indexes cost nothing, and keeps those that the query plan uses.
+ * returns the statements that create the indexes and tables for that. It offers SQLite every possible lookup in an
+ * empty database, where indexes cost nothing, and keeps those that the query plan uses.
  */
 export function rewriteWithIndexes(
   sql: string,
@@ -58,7 +58,7 @@ export function rewriteWithIndexes(
   return { ...result, indexes: [...indexesOf(({ isSubquery }) => !isSubquery), ...tables] }
 }
 
-/** Creates the empty tables for subqueries, and returns their SQL. Their columns have no type, which converts nothing. */
+/** Creates the empty tables for subqueries, and returns their SQL. Columns without a type convert nothing. */
 function createTables(db: DatabaseSync, stored: readonly StoredQuery[]): readonly string[] {
   return stored.map(({ table, sql }) => {
     const columns = db
@@ -81,7 +81,7 @@ function tentatively<T>(db: DatabaseSync, change: () => T): T {
   }
 }
 
-/** Creates the indexes and tables of `rewriteWithIndexes`. Without an index, the statement gives the same result more slowly. */
+/** Creates the indexes and tables of `rewriteWithIndexes`. A missing index only slows the statement. */
 export function createIndexes(db: DatabaseSync, indexes: readonly string[]): void {
   for (const sql of indexes)
     try {

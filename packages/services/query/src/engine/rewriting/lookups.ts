@@ -1,6 +1,6 @@
 // SQLite cannot use an index for our comparison functions. So the equality of a join gets a second condition in front
-// of it: both sides must have the same join key (`joinKeySql`), which SQLite compares itself and can look up in an index
-// on the key's expression. A subquery can have no index, so its rows are stored in a table first.
+// of it: both sides must have the same join key (`joinKeySql`), which SQLite compares itself and can look up in an
+// index on the key's expression. A subquery can have no index, so its rows are stored in a table first.
 import { queryOf } from './catalog.ts'
 import type { Scope } from './scope.ts'
 import { isRandom, joinKeySql } from './terms.ts'

@@ -80,8 +80,8 @@ function toChange(setting: ConfigEntry, to: string | null, { partitions, setting
 }
 
 /**
- * Hashes what a preview says about a change, which also depends on other settings and on the replicas. Record counts are
- * left out, because they change all the time.
+ * Hashes what a preview says about a change, which also depends on other settings and on the replicas. Record counts
+ * are left out, because they change all the time.
  */
 export async function effectDigest(
   setting: ConfigEntry,
