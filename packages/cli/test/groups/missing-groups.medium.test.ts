@@ -13,7 +13,7 @@ test.each([
   await using server = createServer((_, response) => response.end(JSON.stringify({ groups: [], ...gaps })))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const client = { admin: { groups: { list: async () => [] } } } as unknown as Client
+  const client = { admin: { groups: { list: async () => [] }, listTopics: async () => [] } } as unknown as Client
   const nodes = [{ node: 1, url, access: { tls: null, authorization: null } }]
   expect(await checkGroups(client, nodes, { readsKeys: false })).toMatchObject([{ severity }])
 })

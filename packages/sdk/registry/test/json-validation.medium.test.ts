@@ -24,15 +24,17 @@ function schemaOf(schema: object | string, references: Record<string, object> = 
 /** Returns the verdicts of a broker on JSON texts. */
 function verdicts(schema: Schema, texts: readonly string[]): boolean[] {
   const decode = inspector.decoder(schema)
-  return texts.map((text) => {
-    try {
-      decode(Buffer.concat([Buffer.alloc(5), Buffer.from(text)]))
-      return true
-    } catch (error) {
-      if ((error as Error).name !== 'SchemaError') throw error
-      return false
-    }
-  })
+  return texts.map((text) => accepts(decode, withPrefix(text, 1)))
+}
+
+function accepts(decode: (record: Buffer) => unknown, record: Buffer): boolean {
+  try {
+    decode(record)
+    return true
+  } catch (error) {
+    if ((error as Error).name !== 'SchemaError') throw error
+    return false
+  }
 }
 
 const text = { type: 'string' }
@@ -265,9 +267,7 @@ test('a broker and a consumer judge long integers by all their digits, also besi
     fc.property(integer, fc.array(integer, { maxLength: 3 }), (id, items) => {
       const record = withPrefix(`{"id":${id},"items":[${items.join()}]}`, 1)
       for (const { checks, holds, wanted } of cases)
-        for (const check of checks)
-          if (holds(items) === wanted) check(record)
-          else expect(() => check(record)).toThrow('does not match')
+        for (const check of checks) expect(accepts(check, record)).toBe(holds(items) === wanted)
     }),
     { seed: Number(process.env['MILLRACE_SEED'] ?? 1), numRuns: 100 * inject('depth') },
   )

@@ -45,7 +45,7 @@ const SELECTING: Readonly<Record<string, Step>> = {
 const REKEYING: Readonly<Record<string, Step>> = {
   keyBy: (orders) => orders.keyBy((order) => `${order.total}`),
   'a join by the option key': (orders, app) =>
-    orders.join('priced', app.table('prices'), { kind: 'left', key: (order) => `${order.total}` }, total),
+    orders.join('priced', app.table('prices'), { kind: 'left', key: (order: Order) => `${order.total}` }, total),
 }
 
 /** Writes and deletes the keys `ada` and `bob`, of which only `ada` passes the steps that select. */

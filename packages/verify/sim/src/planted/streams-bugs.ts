@@ -21,9 +21,9 @@ export const STREAMS_BUGS: readonly PlantedBug[] = [
     'true',
   ]),
   shownBy('global tables', 'a global table is not loaded in timestamp order', [
-    `${RUN}/input/merged-partitions.ts`,
-    'timestamp <= now + MAX_AHEAD_MS ? timestamp : -Infinity',
-    '0',
+    `${RUN}/input/merge-order.ts`,
+    'isFree === isBestFree ? time >= bestTime : isBestFree',
+    'best !== undefined',
   ]),
   shownBy('grow-global-during-load', 'a global table that grew during its load is followed in fetch order', [
     GLOBAL,
