@@ -25,14 +25,24 @@ export const STREAMS_BUGS: readonly PlantedBug[] = [
     'isFree === isBestFree ? time >= bestTime : isBestFree',
     'best !== undefined',
   ]),
-  shownBy('grow-global-during-load', 'a global table that grew during its load is followed in fetch order', [
-    GLOBAL,
-    'const backlogs = await this.catchUp()',
-    `const isFirst = this.isLoaded && !this.restarting.signal.aborted && failures === 0
+  shownBy(
+    'grow-global-during-load',
+    'a global table that grew during its load is followed in fetch order',
+    [
+      GLOBAL,
+      'followMerged({ world, client, topology, settings, idleMs }, starts, signal)',
+      `client.consumer({ signal, assign: [...starts].flatMap(([topic, offsets]) =>
+      offsets.map((offset, partition) => ({ topic, partition, from: { offset } }))) }).batches()`,
+    ],
+    [
+      GLOBAL,
+      'const backlogs = await this.catchUp()',
+      `const isFirst = this.isLoaded && !this.restarting.signal.aborted && failures === 0
     const backlogs = await (isFirst ? this.positions(this.deps.world.wallMs()) : this.catchUp())
     if (isFirst) this.isLoaded = true
     this.events.emit('loaded')`,
-  ]),
+    ],
+  ),
   shownBy('grow-global"', 'a global table keeps the values that it applied while keys were moving', [
     GLOBAL,
     'compared.length > 0',

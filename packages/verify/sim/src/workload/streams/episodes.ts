@@ -237,13 +237,16 @@ export class Episodes {
 
   /**
    * Adds a partition to the global table's topic. Values are written before and after, so a key can have an old value
-   * in one partition and a newer value in another.
+   * in one partition and a newer value in another. Sometimes the last producer does not know the new partition yet.
    */
   private async growGlobal(): Promise<void> {
-    const { writer } = this.deps
-    await writer.send(writer.drawPrices())
+    const { writer, draw } = this.deps
+    const former = writer.drawPrices()
+    await writer.send(former)
     await writer.grow(PRICES)
     await writer.send(writer.drawPrices())
+    if (draw.chance(50))
+      await writer.send(writer.drawPrices().map((record, at) => ({ ...record, partition: former[at]?.partition ?? 0 })))
   }
 
   /**
