@@ -2,6 +2,7 @@
 import { mkdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
+import { ZERO_UUID } from '@millrace/base'
 import { expect } from 'vitest'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { type Procedure, voters } from './procedure.ts'
@@ -55,6 +56,10 @@ export const CONTROLLERS: readonly Procedure[] = [
     site: { later: 1 },
     run: async (site) => {
       await site.start(4)
+      await waitFor('the new observer', 60_000, async () => {
+        const { observers } = await site.client.admin.quorum.describe()
+        return observers.some(({ id, directoryId }) => id === 4 && directoryId !== ZERO_UUID) ? true : null
+      })
       await site.run('controllers', 'millrace quorum add-controller 4')
       const ids = site.cluster.nodes.map(({ id }) => id)
       await Promise.all(ids.map((id) => site.stop(id)))
