@@ -268,6 +268,9 @@ export class GlobalTables {
       const topicPartitions = partitions.map((_, partition) => ({ topic, partition }))
       const earliest = await client.admin.partitionOffsets(topicPartitions, 'earliest', { signal })
       const ends = await client.admin.partitionOffsets(topicPartitions, 'last-stable', { signal })
+      // A rewind returns to these ends, so they must precede all records of partitions that are not yet known.
+      const [latest] = await client.admin.describeTopics([topic], { signal })
+      if (latest?.partitions.length !== partitions.length) return this.positions(now)
       await this.rewindIfGrown(topicPartitions.map(partitionKey))
       const { offsets, changelogs, topicIds, completeAt } = state.position
       const isStale = isTooOld(completeAt, now, Math.max(this.trustedMs, retentionMs))
