@@ -262,8 +262,10 @@ class RecoveryRun {
   private async checkSurvivor(plan: PrintedPlan, lostMs: number): Promise<void> {
     const { clients } = this
     const committed = await this.checkRecords()
-    const hasOutcome = (record: Sent): boolean =>
-      ['transfers', TRANSACTION_STATE_TOPIC].every((topic) => this.isPromised(plan, record.ackedMs, { topic }))
+    // The plan says nothing about the new cluster's transactions, which can commit during the read.
+    const hasOutcome = ({ ackedMs = Infinity }: Sent): boolean =>
+      ackedMs <= lostMs &&
+      ['transfers', TRANSACTION_STATE_TOPIC].every((topic) => this.isPromised(plan, ackedMs, { topic }))
     const undone = clients.sent.find(
       (record) => record.commits === true && hasOutcome(record) && !committed.has(record.value),
     )
