@@ -28,24 +28,29 @@ export const STREAMS_BUGS: readonly PlantedBug[] = [
   shownBy(
     'grow-global-during-load',
     'a global table that grew during its load is followed in fetch order',
+    [GLOBAL, 'const backlogs = await this.catchUp()', 'const backlogs = await this.catchUp(this.isLoaded)'],
+    [GLOBAL, 'private async catchUp()', 'private async catchUp(isFirst = false)'],
     [
       GLOBAL,
-      'followMerged({ world, client, topology, settings, idleMs }, starts, signal)',
-      `client.consumer({ signal, assign: [...starts].flatMap(([topic, offsets]) =>
-      offsets.map((offset, partition) => ({ topic, partition, from: { offset } }))) }).batches()`,
-    ],
-    [
-      GLOBAL,
-      'const backlogs = await this.catchUp()',
-      `const isFirst = this.isLoaded && !this.restarting.signal.aborted && failures === 0
-    const backlogs = await (isFirst ? this.positions(this.deps.world.wallMs()) : this.catchUp())
-    if (isFirst) this.isLoaded = true
-    this.events.emit('loaded')`,
+      'readMerged(this.deps, backlogs, signal)',
+      `isFirst
+      ? this.deps.client.consumer({ assign: backlogs.map(({ assignment }) => assignment), until: 'end' }).batches()
+      : readMerged(this.deps, backlogs, signal)`,
     ],
   ),
+  shownBy('grow-global-during-load', 'a global table misses a growth before it has its end offsets', [
+    GLOBAL,
+    'latest?.partitions.length !== partitions.length',
+    'false',
+  ]),
+  shownBy('grow-global-during-load', 'an interrupted global table rewinds only its former partitions', [
+    GLOBAL,
+    'compared[at] ?? earliest[at]',
+    'compared[at] ?? this.state.position.offsets[name] ?? earliest[at]',
+  ]),
   shownBy('grow-global"', 'a global table keeps the values that it applied while keys were moving', [
     GLOBAL,
-    'compared.length > 0',
+    'compared[0] !== undefined',
     'false',
   ]),
   shownBy('cut-for-days', 'a global table continues after days without its topic', [

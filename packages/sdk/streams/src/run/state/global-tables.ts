@@ -271,7 +271,7 @@ export class GlobalTables {
       // A rewind returns to these ends, so they must precede all records of partitions that are not yet known.
       const [latest] = await client.admin.describeTopics([topic], { signal })
       if (latest?.partitions.length !== partitions.length) return this.positions(now)
-      await this.rewindIfGrown(topicPartitions.map(partitionKey))
+      await this.rewindIfGrown(topicPartitions.map(partitionKey), earliest)
       const { offsets, changelogs, topicIds, completeAt } = state.position
       const isStale = isTooOld(completeAt, now, Math.max(this.trustedMs, retentionMs))
       const isUsable = topicPartitions.every((topicPartition, at) => {
@@ -314,18 +314,15 @@ export class GlobalTables {
   /**
    * If partitions were added, rewinds to the offsets that the last `catchUp` reached, so that the later records are
    * reapplied in timestamp order. `tail` has not read the added partitions, so it may have applied values that
-   * are newer than those in them.
+   * are newer than those in them. The added partitions begin anew, because an interrupted `catchUp` may have read them.
    */
-  private async rewindIfGrown(partitions: readonly string[]): Promise<void> {
-    const { offsets } = this.state.position
-    const compared = partitions.flatMap((name) => {
-      const offset = offsets[name + COMPARED]
-      return offset === undefined ? [] : [[name, offset] as const]
-    })
-    if (compared.length === partitions.length) return
+  private async rewindIfGrown(partitions: readonly string[], earliest: readonly number[]): Promise<void> {
+    const compared = partitions.map((name) => this.state.position.offsets[name + COMPARED])
+    if (!compared.includes(undefined)) return
     this.isLoaded = false
     await this.deps.pauseTasks()
-    if (compared.length > 0) await this.state.write([], { offsets: Object.fromEntries(compared) })
+    const offsets = Object.fromEntries(partitions.map((name, at) => [name, compared[at] ?? earliest[at] ?? 0]))
+    if (compared[0] !== undefined) await this.state.write([], { offsets })
   }
 
   /** Applies records, which must all belong to one topic. */

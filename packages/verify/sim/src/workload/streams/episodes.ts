@@ -263,15 +263,25 @@ export class Episodes {
     await judge.settle()
   }
 
+  /** Adds a partition while a worker loads the global table. Sometimes the worker dies as it catches up afterwards. */
   private async growGlobalDuringLoad(machine: WorkerMachine): Promise<void> {
     const { draw, process, judge } = this.deps
+    const someWrites = async (): Promise<void> => {
+      const written = machine.afterWrites(draw.between(1, 4), (database) => database.startsWith('global'))
+      await Promise.race([written, process.sleep(10_000)])
+      await process.sleep(0)
+    }
     machine.kill()
     machine.start()
-    await machine.afterWrites(draw.between(1, 4), (database) => database.startsWith('global'))
-    await process.sleep(0)
+    await someWrites()
     const resume = this.pause(machine)
     await this.growGlobal()
     resume()
+    if (draw.chance(50)) {
+      await someWrites()
+      machine.kill()
+      machine.start()
+    }
     await judge.settle()
   }
 
