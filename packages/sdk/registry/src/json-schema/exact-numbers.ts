@@ -73,7 +73,7 @@ export class ExactNumbers {
    * Returns the result of `validate` for the doubles of a text, or null if it can depend on digits that they lack.
    * `rounded` has the doubles of the long numbers that were taken out of the text.
    */
-  withDoubles<T>(json: string, rounded: number[], validate: () => T): T | null {
+  tryRounded<T>(json: string, rounded: number[], validate: () => T): T | null {
     LONG_NUMBER.lastIndex = 0
     for (let match = LONG_NUMBER.exec(json); match !== null; match = LONG_NUMBER.exec(json)) {
       const source = match[1] as string

@@ -72,7 +72,7 @@ export class JsonValidator {
 
   /** Returns the rules that a text breaks. `value` is the result of `JSON.parse`, or undefined if that has failed. */
   violations(json: string, value: unknown): readonly Violation[] {
-    const found = value === undefined ? null : this.#numbers.withDoubles(json, [], () => this.#violationsOf(value))
+    const found = value === undefined ? null : this.#numbers.tryRounded(json, [], () => this.#violationsOf(value))
     return found ?? this.#numbers.withStandIns(json, (exact) => this.#violationsOf(exact))
   }
 
@@ -89,7 +89,7 @@ export class JsonValidator {
       rounded.push(double)
       return double
     })
-    const found = root && this.#numbers.withDoubles(json.text, rounded, () => this.#violationsOf(root[0]))
+    const found = root && this.#numbers.tryRounded(json.text, rounded, () => this.#violationsOf(root[0]))
     if (found?.length !== 0) return null
     for (const slot of slots) (slot[0] as Record<string | number, unknown>)[slot[1]] = slot[2]
     return root
