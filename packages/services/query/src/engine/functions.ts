@@ -24,6 +24,7 @@ import {
 } from './arithmetic.ts'
 import { quoteLongNumbers } from './long-numbers.ts'
 import type { SqlValue } from './messages.ts'
+import { Spellings } from './spellings.ts'
 
 /** The names of the SQL functions that replace comparisons and arithmetic in a rewritten statement. */
 export const FUNCTIONS = {
@@ -36,6 +37,7 @@ export const FUNCTIONS = {
   sortKey: 'millrace_sort_key',
   crossKey: 'millrace_cross_key',
   joinKey: 'millrace_join_key',
+  firstSpelling: 'millrace_first_spelling',
   text: 'millrace_text',
   fieldNumber: 'millrace_field_number',
   quoteLongNumbers: 'millrace_quote_long_numbers',
@@ -129,6 +131,9 @@ function addComparisons(add: AddFunction, onWarning: OnWarning): void {
   add(FUNCTIONS.crossKey, (value, side) => (typeof value === 'object' ? value : crossKey(value, side === 1n)))
   // Equal values share a join key, but so do some unequal values, such as "007" and "7".
   add(FUNCTIONS.joinKey, (value) => (typeof value === 'object' ? value : (keyBesideNumber(value) ?? `t${value}`)))
+  const spellings = new Spellings()
+  add(FUNCTIONS.firstSpelling, (column, value) => spellings.first(column, value, value))
+  add(FUNCTIONS.firstSpelling, (column, value, form) => spellings.first(column, value, form))
   add(FUNCTIONS.text, (value) => (typeof value === 'number' ? decimalText(value) : value))
   add(FUNCTIONS.fieldNumber, (json) => heldNumber(String(json)))
   add(FUNCTIONS.quoteLongNumbers, (json, depth) =>

@@ -17,12 +17,10 @@ import {
   sizeOfRow,
   type SqlValue,
   type ResultColumns,
-  type Uses,
 } from './messages.ts'
-import { type RewriteResult, rewriteStatement } from './rewriting/statement.ts'
-import { quoteIdentifier, RefusedExpression } from './rewriting/terms.ts'
+import { rewriteStatement } from './rewriting/statement.ts'
+import { quoteIdentifier } from './rewriting/terms.ts'
 import { VERIFIED } from './rewriting/verified.ts'
-import { Spellings } from './spellings.ts'
 import { TopicTables } from './tables.ts'
 
 /** The name of the view that wraps the user's statement. No topic can have this name. */
@@ -89,7 +87,6 @@ class Program {
   private statement: StatementSync | null = null
   private skipUndecodable = false
   private maxRowBytes = MAX_ROW_BYTES
-  private spellings: Spellings | null = null
   private notes: ResultNote[] = []
   /**
    * The kinds of warning that have been reported. The result gets one note per kind rather than just the first warning,
@@ -103,7 +100,7 @@ class Program {
     this.withOwnErrors = addFunctions(this.db, (sentence, kind) => {
       if (kind.endsWith('not-json') && !this.skipUndecodable) throw new NotJson(sentence())
       // Keys and values that are not JSON were already counted while the records were loaded.
-      if (kind !== 'record-not-json' && !this.warnedKinds.has(kind)) this.inexact(sentence())
+      if (kind !== 'record-not-json' && !this.warnedKinds.has(kind)) this.notes.push({ kind: 'inexact', message: sentence() })
       this.warnedKinds.add(kind)
     })
   }
@@ -114,7 +111,7 @@ class Program {
 
   private readonly handlers: { readonly [N in RequestName]: (request: Requests[N]['ask']) => Requests[N]['answer'] } = {
     check: ({ sql }) => this.check(sql),
-    uses: ({ sql }) => this.uses(sql),
+    uses: ({ sql }) => rewriteStatement(sql, { topics: this.tables.topics }).uses,
     create: ({ topic }) => {
       this.tables.create(topic)
       return null
@@ -129,7 +126,7 @@ class Program {
       return this.run(sql, names)
     },
     next: ({ max }) => this.next(max),
-    notes: () => [...this.notes, ...(this.spellings?.notes ?? [])],
+    notes: () => this.notes,
     clear: ({ topic }) => {
       this.tables.clear(topic)
       return null
@@ -157,48 +154,6 @@ class Program {
     }
   }
 
-  private uses(sql: string): Uses {
-    try {
-      return rewriteStatement(sql, { topics: this.tables.topics }).uses
-    } catch (error) {
-      if (error instanceof RefusedExpression) throw error
-      // The statement will run as it is written, and may need any part of a record.
-      return { fieldsOf: new Set(['value']), named: ['key', 'value'], checksRecords: false }
-    }
-  }
-
-  private inexact(message: string): void {
-    this.notes.push({ kind: 'inexact', message })
-  }
-
-  /** Rewrites the statement to apply the rules of `comparing/`. */
-  private rewrite(
-    sql: string,
-    names: ShownNames,
-  ): Pick<RewriteResult, 'sql' | 'formatOf'> & { readonly indexes: readonly string[] } {
-    try {
-      const found = rewriteWithIndexes(sql, { topics: this.tables.topics, names })
-      if (found.stored.length === 0) this.db.prepare(found.sql)
-      for (const key of found.inexactKeys)
-        this.inexact(
-          `"by ${key}" compares times, and numbers that are text, as text. Write select * from (…) around the query, and name the column.`,
-        )
-      const unverified = [...found.constructs].filter((name) => !VERIFIED.has(name))
-      if (unverified.length > 0)
-        this.notes.push({
-          kind: 'unverified',
-          message: `SQLite's rules apply to ${unverified.join(', ')}. They can differ from PostgreSQL's.`,
-        })
-      return found
-    } catch (error) {
-      if (error instanceof RefusedExpression) throw error
-      this.inexact(
-        `This statement compares times, and numbers that are text, as text, and uses SQLite's operators. It could not be rewritten: ${(error as Error).message}.`,
-      )
-      return { sql, indexes: [], formatOf: () => 'plain' }
-    }
-  }
-
   /**
    * Starts the statement and returns its column names. The statement runs as a view, so SQLite makes duplicate column
    * names unique.
@@ -207,9 +162,11 @@ class Program {
     this.rows?.return?.()
     this.notes = []
     this.warnedKinds.clear()
-    this.spellings = Spellings.of(sql)
     this.db.exec(`drop view if exists ${quoteIdentifier(RESULT)}`)
-    const rewritten = this.rewrite(sql, names)
+    const rewritten = rewriteWithIndexes(sql, { topics: this.tables.topics, names })
+    const unverified = [...rewritten.constructs].filter((name) => !VERIFIED.has(name))
+    const message = `SQLite's rules apply to ${unverified.join(', ')}. They can differ from PostgreSQL's.`
+    if (unverified.length > 0) this.notes.push({ kind: 'unverified', message })
     createIndexes(this.db, rewritten.indexes)
     this.db.prepare(asView(rewritten.sql)).run()
     const columns = this.db.prepare(`pragma table_info(${quoteIdentifier(RESULT)})`).all()
@@ -241,7 +198,6 @@ class Program {
         break
       }
       size += bytes
-      this.spellings?.add(values)
       found.push(values)
     }
     return found

@@ -2,7 +2,6 @@ import { DatabaseSync } from 'node:sqlite'
 import { afterAll, describe, expect, it } from 'vitest'
 import { addFunctions } from '../../src/engine/functions.ts'
 import { rewriteStatement } from '../../src/engine/rewriting/statement.ts'
-import { Spellings } from '../../src/engine/spellings.ts'
 
 const warnings: string[] = []
 const db = new DatabaseSync(':memory:')
@@ -39,6 +38,7 @@ describe('a rewritten statement', () => {
     'select key as k, n from t union select key, 9 from t except select null, 4 order by k desc, 2 limit 4',
     'select "max(n)", m from (select max(n), min(key) m from t) a left join (t join t u using (n)) on a.m = t.key',
     'select x.n, y.n from ((select n from t)) x join (t) y on x.n = y.n + 1',
+    'select distinct total from (select n as Total from t)',
     'select -n as n, n as m from t order by n, t.n',
     'values (1 < 2, 2), (3, 4)',
     `select column1->>'a' collate nocase, column1->>'a' collate nocase = 'tea', column1->>'a' collate nocase in ('TEA', 'x') from (values ('{"a":"Tea"}'))`,
@@ -207,13 +207,11 @@ describe('a rewritten statement', () => {
   })
 
   it.each([
-    ['select * from times order by 2', ['2']],
-    ['select *, count(*) from times group by 2', ['2']],
-    ['select * from times union all select * from times order by 2', ['2']],
-    ['with recursive c(x) as (select 1) select at from times union all select x from c order by at', ['at']],
-    ['select at, *, random() from times order by 1, n', []],
-  ])('names the keys that it leaves to SQLite: %s', (sql, keys) => {
-    expect(rewriteStatement(sql).inexactKeys).toEqual(keys)
+    'select * from times order by 2',
+    'select *, count(*) from times group by 2',
+    'select * from times union all select * from times order by 2',
+  ])('is refused if it would sort by a column that is not known: %s', (sql) => {
+    expect(() => rewriteStatement(sql)).toThrow('which column "by 2" means')
   })
 
   it('knows which columns hold JSON, and which hold numbers', () => {
@@ -236,33 +234,4 @@ it.each([
 ])('a number that SQLite would round keeps its digits in %s', (sql, n) => {
   const record = `(select '{"id":18446744073709551615,"l":[1.123456789012345678,{"x":1e999}]}' as value)`
   expect(rows(`select ${sql} as n from ${record}`)).toEqual([{ n }])
-})
-
-it('rows that are compared as a whole get a note if a column spells times in several ways', () => {
-  const spellings = Spellings.of('select distinct at from times')
-  for (const at of ['2026-01-31T12:00:00Z', '2026-01-31T13:00:00Z']) spellings?.add([at])
-  expect(spellings?.notes).toEqual([])
-  spellings?.add(['2026-01-31T13:00:00+01:00'])
-  expect(spellings?.notes).toMatchObject([{ kind: 'inexact' }])
-  expect(Spellings.of('select count(distinct at) from times union all select 1')).toBeNull()
-})
-
-it('rows that are compared as a whole get a note if a column has numbers and numbers that are text', () => {
-  const spellings = Spellings.of("select key from t union select value->>'id' from u")
-  for (const id of [5, 2n ** 60n, '1.123456789012345678', 'tea']) spellings?.add([id])
-  expect(spellings?.notes).toEqual([])
-  spellings?.add(['5'])
-  expect(spellings?.notes).toMatchObject([{ kind: 'inexact' }])
-})
-
-it('rows that are compared as a whole in a subquery always get a note, unless only "in" looks at them', () => {
-  expect(Spellings.of('select count(*) from (select distinct at from times)')?.notes).toMatchObject([
-    { kind: 'inexact' },
-  ])
-  expect(Spellings.of('select 1 from t where n in (select distinct n from times)')?.notes).toEqual([])
-})
-
-it.each(['except', 'intersect'])('%s always gets a note, because its result does not show both sides', (word) => {
-  const spellings = Spellings.of(`select distinct key from t ${word} select value->>'id' from u`)
-  expect(spellings?.notes).toMatchObject([{ kind: 'inexact', message: expect.stringContaining(word) as string }])
 })

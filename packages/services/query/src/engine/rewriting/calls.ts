@@ -8,6 +8,7 @@ import {
   asNumber,
   asText,
   comparisonSql,
+  firstSpellingSql,
   formatOfChoice,
   hasDecimal,
   isRandom,
@@ -19,6 +20,8 @@ import {
 
 export interface Call {
   readonly name: string
+  /** Where its arguments begin in the statement. */
+  readonly position: number
   readonly isDistinct: boolean
   readonly values: readonly Term[]
   /** What follows the last argument, such as `order by` or the type of a cast. */
@@ -93,12 +96,13 @@ function timeArguments(name: string, values: readonly string[]): readonly string
   return values.map((sql, at) => (at === timeAt || name === 'timediff' ? `${FUNCTIONS.time}(${sql})` : sql))
 }
 
-export function callSql({ name, isDistinct, values, rest, clauses }: Call): string {
+export function callSql({ name, position, isDistinct, values, rest, clauses }: Call): string {
   const call = (all: readonly string[]): string =>
     `${name}(${isDistinct ? 'distinct ' : ''}${all.join(', ')} ${rest}) ${clauses}`
   const [first, second] = values
   const plain = values.map(({ sql }) => sql)
   if (name === 'round') return `${FUNCTIONS.round}(${withSqlNull(first as Term)}, ${second?.sql ?? 0})`
+  if (IS_EXACT.test(name) && isDistinct) return call([firstSpellingSql({ sql: asNumber(first as Term) }, position, 0)])
   if (IS_EXACT.test(name)) return call(values.map(withSqlNull))
   if (READS_NUMBERS.test(name)) return call(values.map(asNumber))
   if (first === undefined || values.some(({ isCollated }) => isCollated === true)) return call(plain)

@@ -1,5 +1,5 @@
 import { type Form, JSON_EACH_COLUMNS, type TableColumn, TOPIC_COLUMNS, UNKNOWN_COLUMNS } from './column-types.ts'
-import { asJsonElement, asText, quoteIdentifier, type Term } from './terms.ts'
+import { asJsonElement, asText, firstSpellingSql, quoteIdentifier, type Term } from './terms.ts'
 
 /** What a name or subquery in a `from` clause stands for. A query is identified by its position in the statement. */
 export type Table = { readonly topic: string } | { readonly query: number } | 'json_each' | 'unknown'
@@ -33,6 +33,8 @@ export class Catalog {
   readonly sources = new Map<number, readonly Source[]>()
   /** The queries of each `with` clause, by lowercase name. */
   readonly commonTables = new Map<number, Readonly<Record<string, number>>>()
+  /** The queries with `union`, `intersect` or `except`, by where they begin. */
+  readonly sets = new Set<number>()
   private readonly topics: readonly string[]
   private usedExtras: ReadonlySet<string> = new Set()
   private state = ''
@@ -61,11 +63,15 @@ export class Catalog {
       .filter(({ name }) => this.usedExtras.has(name))
   }
 
-  /** Returns the select items of a query's extra columns, given the terms of its other columns. */
-  extraItems(query: number, terms: readonly Term[]): readonly string[] {
-    return this.extrasOf({ query }).map(({ name, at, form }) => {
+  /**
+   * Returns the select items of a query's extra columns, given the terms of its other columns. `set` is the position of
+   * the `distinct` or set operator that compares the rows, which must not differ in their extra columns alone.
+   */
+  extraItems(query: number, terms: readonly Term[], set: number | null = null): readonly string[] {
+    return this.extrasOf({ query }).map(({ name, at, form }, index) => {
       const term = terms[at] ?? { sql: 'null' }
-      return `${form === 'text' ? `cast(${asText(term)} as text)` : `json_quote(${asJsonElement(term)})`} as ${name}`
+      const sql = form === 'text' ? `cast(${asText(term)} as text)` : `json_quote(${asJsonElement(term)})`
+      return `${set === null ? sql : firstSpellingSql(term, set, terms.length + index, sql)} as ${name}`
     })
   }
 
@@ -73,7 +79,8 @@ export class Catalog {
   endPass(sql: string): boolean {
     const before = this.state
     this.usedExtras = new Set(sql.match(/(?<=\.)"(?:text|json) \d+\.\d+"/g))
-    this.state = JSON.stringify([this.queries, this.sources, this.commonTables, this.usedExtras].map((all) => [...all]))
+    const { queries, sources, commonTables, sets, usedExtras } = this
+    this.state = JSON.stringify([queries, sources, commonTables, sets, usedExtras].map((all) => [...all]))
     return this.state !== before
   }
 }

@@ -34,7 +34,7 @@ export class Cursor {
   /** Consumes the next token and returns its source text. */
   take(): string {
     const { kind, at, end } = this.next
-    if (kind === 'end') throw new Error('the statement ends too early')
+    if (kind === 'end') throw new Error('The statement ends too early.')
     this.at++
     return this.source.slice(at, end)
   }
@@ -54,7 +54,7 @@ export class Cursor {
   }
 
   expect(word: string): void {
-    if (!this.accept(word)) throw new Error(`"${word}" is expected at character ${this.next.at + 1}`)
+    if (!this.accept(word)) throw new Error(`The syntax at character ${this.next.at + 1} is not supported: "${word}" is expected.`)
   }
 
   /** Reads a comma-separated list. */

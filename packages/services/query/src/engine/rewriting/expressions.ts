@@ -227,7 +227,7 @@ export class ExpressionRewriter {
     if (cursor.accept('case')) return this.readCase()
     if (cursor.accept('(')) return this.readParenthesized()
     if (kind !== 'sign') return this.readIdentifier()
-    if (!/^[-+~]$/.test(word)) throw new Error(`expected a value, found "${word}"`)
+    if (!/^[-+~]$/.test(word)) throw new Error(`"${word}" is not supported as a value.`)
     cursor.take()
     if (word === '-' && cursor.next.kind === 'number') return numberTerm(`-${cursor.take()}`)
     // Follow PostgreSQL's precedence, where `~a + b` means `~(a + b)`.
@@ -329,6 +329,7 @@ export class ExpressionRewriter {
   private call(name: string): Term {
     const { cursor, context } = this
     const start = context.grouping.position
+    const position = cursor.next.at
     const isDistinct = !cursor.accept('all') && cursor.accept('distinct')
     const given = cursor.word() === '*' || QUERY.test(cursor.word()) ? [] : this.values()
     const values = given.map((argument, at) =>
@@ -338,7 +339,7 @@ export class ExpressionRewriter {
     cursor.expect(')')
     const filter = this.callClause('filter')
     const window = this.callClause('over') || (cursor.accept('over') ? ` over ${cursor.take()}` : '')
-    const call = { name, isDistinct, values, rest, clauses: filter + window }
+    const call = { name, position, isDistinct, values, rest, clauses: filter + window }
     if (window === '') context.grouping.addCall(call, start)
     const type = { isDecimal: givesDecimal(call), holdsJson: typeOfCall(name, values), format: formatOfCall(call) }
     context.constructs.add(constructName(call))

@@ -64,7 +64,10 @@ export class Scope {
    */
   resolve(alias: string | null, name: string, sql: string): Side {
     const column = findColumn(joinColumns(this.sources, this.catalog), alias, name)
-    if (column !== undefined) return column.isRenamed === true ? column : { ...column, term: { ...column.term, sql } }
+    if (column !== undefined) {
+      const term = { ...column.term, declaredName: column.name ?? name, ...(column.isRenamed !== true && { sql }) }
+      return { ...column, term }
+    }
     const output = alias === null ? this.outputs.find((own) => own.name?.toLowerCase() === name) : undefined
     if (output !== undefined) {
       const { text, json } = output.term

@@ -13,7 +13,7 @@ import { findLookups, type Lookup } from './lookups.ts'
 import { RecordUses } from './record-uses.ts'
 import { Scope } from './scope.ts'
 import { type StoredQuery, type TableContext, TableRewriter } from './tables.ts'
-import { asCondition, isRandom, quoteIdentifier, RefusedExpression, sortKeySql, type Term } from './terms.ts'
+import { asCondition, firstSpellingSql, isRandom, quoteIdentifier, RefusedExpression, sortKeySql, type Term } from './terms.ts'
 
 export interface RewriteOptions {
   readonly names?: ShownNames
@@ -32,10 +32,6 @@ export interface RewriteResult {
   /** The tables that the given lookups need. */
   readonly stored: readonly StoredQuery[]
   readonly uses: Uses
-  /**
-   * The `order by` and `group by` terms that are left to SQLite, because they could not be resolved to an expression.
-   */
-  readonly inexactKeys: readonly string[]
   /** Returns the format of the result's column with this name. */
   formatOf(column: string): ColumnFormat
 }
@@ -50,8 +46,11 @@ const MAX_PASSES = 200
 export function rewriteStatement(sql: string, options: RewriteOptions = {}): RewriteResult {
   const catalog = new Catalog(options.topics ?? [])
   for (let pass = 1; pass <= MAX_PASSES; pass++) {
-    const result = new StatementRewriter(sql, catalog, options).rewrite()
-    if (!catalog.endPass([result, ...result.stored].map((part) => part.sql).join())) return result
+    const rewriter = new StatementRewriter(sql, catalog, options)
+    const result = rewriter.rewrite()
+    if (catalog.endPass([result, ...result.stored].map((part) => part.sql).join())) continue
+    if (rewriter.unknownKey === null) return result
+    throw new RefusedExpression(`It is not known which column "by ${rewriter.unknownKey}" means. Write its name.`)
   }
   throw new RefusedExpression('The statement has too many levels of subqueries.')
 }
@@ -61,11 +60,12 @@ type Item = { readonly term: Term; readonly name: string; readonly isNamed: bool
 
 /** The parsed parts of a query that are needed to resolve its `group by` and `order by` terms. */
 interface Query {
-  /** The items of the query's first and last `select`. The first `select` names the result's columns. */
-  first: readonly Item[] | null
+  /** The items of the query's last `select`. */
   last: readonly Item[]
   /** The columns of each `select`, and of each row of `values`. */
   readonly outputs: (readonly Output[])[]
+  /** Where it begins in the statement. */
+  readonly start: number
   /** Its position, if it is used as a table. */
   readonly position: number | null
   /** The scope around it. */
@@ -75,11 +75,6 @@ interface Query {
   isDistinct: boolean
   /** Whether the query's last `select` returns at most one row. */
   givesOneRow: boolean
-}
-
-function newQuery(outer: Scope, position: number | null = null): Query {
-  const flags = { hasValues: false, isCompound: false, isDistinct: false, givesOneRow: false }
-  return { first: null, last: [], outputs: [], position, outer, ...flags }
 }
 
 const AFTER_ITEM = /^(?:,|from|where|group|having|window|order|limit|union|intersect|except)$/
@@ -95,8 +90,9 @@ class StatementRewriter implements StatementContext, TableContext {
   readonly lookups: readonly Lookup[]
   grouping = new Grouping()
   scope: Scope
+  /** A term of `order by` or `group by` that could not be resolved. A later pass may know more columns. */
+  unknownKey: string | null = null
   private readonly scopes: Scope[] = []
-  private readonly inexactKeys = new Set<string>()
   private readonly cursor: Cursor
   private readonly expressions: ExpressionRewriter
   private readonly tables: TableRewriter
@@ -112,7 +108,7 @@ class StatementRewriter implements StatementContext, TableContext {
   }
 
   rewrite(): RewriteResult {
-    const query = newQuery(this.scope)
+    const query = this.newQuery()
     const sql = this.clauses(query)
     const columns = combineOutputs(query.outputs)
     return {
@@ -121,13 +117,12 @@ class StatementRewriter implements StatementContext, TableContext {
       lookups: this.scopes.flatMap(findLookups),
       stored: this.tables.storedQueries,
       uses: this.records.uses,
-      inexactKeys: [...this.inexactKeys],
       formatOf: (column) =>
         columns.find(({ name }) => name?.toLowerCase() === column.toLowerCase())?.type.format ?? 'plain',
     }
   }
 
-  clauses(query = newQuery(this.scope)): string {
+  clauses(query = this.newQuery()): string {
     if (!/^(?:select|with|where)$/.test(this.cursor.word()) && !this.cursor.isAtEnd && hasDistance(this.cursor, 1))
       throw new RefusedExpression(
         'A range frame with a distance cannot take its order from a named window. Write "order by" before "range".',
@@ -145,7 +140,7 @@ class StatementRewriter implements StatementContext, TableContext {
   }
 
   subquery(use: 'value' | 'list'): Term {
-    const query = newQuery(this.scope)
+    const query = this.newQuery()
     const sql = this.clauses(query)
     if (use === 'value' && (query.isCompound || !query.givesOneRow) && !/ limit 1(?: offset .*)?$/i.test(sql))
       this.constructs.add('a subquery that may give several rows (only the first one is used)')
@@ -159,7 +154,7 @@ class StatementRewriter implements StatementContext, TableContext {
   }
 
   table(position: number): { readonly sql: string; readonly columns: readonly TableColumn[] } {
-    const query = newQuery(this.scope, position)
+    const query = this.newQuery(position)
     const sql = this.clauses(query)
     const columns = combineOutputs(query.outputs)
     // Only a `select` can have extra columns.
@@ -179,13 +174,18 @@ class StatementRewriter implements StatementContext, TableContext {
     return result
   }
 
+  private newQuery(position: number | null = null): Query {
+    const flags = { hasValues: false, isCompound: false, isDistinct: false, givesOneRow: false }
+    return { last: [], outputs: [], start: this.cursor.next.at, position, outer: this.scope, ...flags }
+  }
+
   private beginScope(parent: Scope | null): void {
     this.scope = new Scope(this.cursor.next.at, parent, this.catalog)
     this.scopes.push(this.scope)
   }
 
   private endSelect(query: Query): void {
-    if (query.first === null) return
+    if (query.last.length === 0) return
     query.givesOneRow ||= this.grouping.givesOneRow
     for (const name of this.grouping.ungrouped())
       if (this.aliasedItem(name, query) === undefined)
@@ -211,7 +211,10 @@ class StatementRewriter implements StatementContext, TableContext {
     if (cursor.accept('group', 'by')) return `group by ${cursor.list(() => this.readGroupKey(query)).join()}`
     if (cursor.accept('partition', 'by'))
       return `partition by ${cursor.list(() => sortKeySql(expressions.read())).join()}`
-    query.isCompound ||= /^(?:union|intersect|except)$/.test(word)
+    if (/^(?:union|intersect|except)$/.test(word)) {
+      query.isCompound = true
+      if (cursor.word(1) !== 'all') this.catalog.sets.add(query.start)
+    }
     if (!cursor.accept('(')) return cursor.take()
     const sql = this.clauses()
     cursor.expect(')')
@@ -221,8 +224,10 @@ class StatementRewriter implements StatementContext, TableContext {
   private row(query: Query): string {
     const row = this.expressions.read()
     query.hasValues = true
-    query.outputs.push((row.parts ?? [row]).map((term, at) => ({ name: `column${at + 1}`, term })))
-    return row.sql
+    const terms = row.parts ?? [row]
+    query.outputs.push(terms.map((term, at) => ({ name: `column${at + 1}`, term })))
+    if (!this.catalog.sets.has(query.start)) return row.sql
+    return `(${terms.map((term, at) => firstSpellingSql(term, query.start, at)).join(', ')})`
   }
 
   private select(query: Query): string {
@@ -241,12 +246,16 @@ class StatementRewriter implements StatementContext, TableContext {
     }
     query.outputs.push(outputs)
     query.last = items.map(({ item }) => item)
-    query.first ??= query.last
     query.givesOneRow = cursor.word() !== 'from'
     if (query.last.includes(null)) this.grouping.addColumn('*')
     const terms = outputs.map(({ term }) => term)
-    const extras = query.position === null ? [] : this.catalog.extraItems(query.position, terms)
-    return `${start} ${[...items.map(({ sql }) => sql), ...extras].join(', ')}`
+    const set = this.catalog.sets.has(query.start) ? query.start : query.isDistinct ? this.scope.position : null
+    const columns =
+      set === null || outputs.some(({ name }) => name === null)
+        ? items.map(({ sql }) => sql)
+        : outputs.map(({ name, term }, at) => `${firstSpellingSql(term, set, at)} as ${quoteIdentifier(name ?? '')}`)
+    const extras = query.position === null ? [] : this.catalog.extraItems(query.position, terms, set)
+    return `${start} ${[...columns, ...extras].join(', ')}`
   }
 
   /** Reads a select item. An item without an alias is named after its original text, not the rewritten SQL. */
@@ -264,12 +273,12 @@ class StatementRewriter implements StatementContext, TableContext {
     const written = cursor.since(start)
     if (cursor.isAtBracket) this.constructs.add('[…] after a value (it names the column, and selects no element)')
     const isNamed = cursor.accept('as') || !(cursor.isAtEnd || AFTER_ITEM.test(cursor.word()))
-    const name = isNamed ? cursor.takeName() : (term.column ?? written)
+    const name = isNamed ? cursor.takeName() : (term.declaredName ?? term.column ?? written)
     const keepsName =
       term.column === undefined ? term.isCollated === true && !term.sql.includes('(') : term.sql === written
     return {
       sql: keepsName && !isNamed ? term.sql : `${term.sql} as ${quoteIdentifier(name)}`,
-      item: { term, name: isNamed ? name.toLowerCase() : name, isNamed },
+      item: { term, name: isNamed ? name.toLowerCase() : (term.column ?? name), isNamed },
       outputs: [{ name, term }],
     }
   }
@@ -288,14 +297,16 @@ class StatementRewriter implements StatementContext, TableContext {
     // A window frame such as `range 5 preceding` needs a numeric sort key.
     if (hasDistance(cursor)) return `${before} ${by(terms.map(({ term }) => `${FUNCTIONS.frameKey}(${term.sql})`))}`
     if (!query.isCompound) return `${before} ${by(terms.map(({ term }) => this.orderKey(term, query)))}`
-    // A compound query can be sorted only by plain result columns, so wrap it in a subquery to apply sort keys. Leave a
-    // recursive query alone, because its `order by` also controls the recursion.
-    const names = terms.map(({ term }) => columnOfCompound(term, query))
-    if (this.constructs.has('recursive') || names.includes(null)) {
-      for (const { term } of terms) if (term.isCollated !== true) this.inexactKeys.add(term.sql)
-      return `${before} ${by([])}`
-    }
-    return `select * from (${before}) ${by(names.map((name) => sortKeySql({ sql: quoteIdentifier(name as string) })))}`
+    // Leave alone what may be a recursive table, because its `order by` also controls the recursion.
+    const mayRecurse = query.position !== null && this.constructs.has('recursive')
+    if (mayRecurse || terms.some(({ term }) => term.isCollated === true)) return `${before} ${by([])}`
+    // A compound query can be sorted only by plain result columns, so wrap it in a subquery to apply sort keys.
+    const keys = terms.map(({ term }) => {
+      const name = columnOfCompound(term, query)
+      if (name === null) this.unknownKey = term.sql
+      return name && sortKeySql({ sql: quoteIdentifier(name) })
+    })
+    return `select * from (${before}) ${by(keys)}`
   }
 
   private readOrderTerm({ last, isCompound, isDistinct }: Query): Term {
@@ -312,15 +323,15 @@ class StatementRewriter implements StatementContext, TableContext {
 
   private readGroupKey(query: Query): string {
     const term = this.expressions.read()
-    const item = /^\d+$/.test(term.sql) ? itemAt(query.last, term.sql) : this.aliasedItem(term.column, query)
+    const item = /^\d+$/.test(term.sql) ? outputAt(query.outputs.at(-1), term.sql) : this.aliasedItem(term.column, query)
     for (const key of [term, item?.term ?? term]) this.grouping.addKey(key)
     return this.groupKey(term, query)
   }
 
-  private groupKey(term: Term, { last }: Query): string {
+  private groupKey(term: Term, { last, outputs }: Query): string {
     if (!/^\d+$/.test(term.literal ?? '') || last.length === 0) return sortKeySql(term)
-    const item = itemAt(last, term.literal as string)
-    if (item === undefined) this.inexactKeys.add(term.sql)
+    const item = outputAt(outputs.at(-1), term.literal as string)
+    if (item === undefined) this.unknownKey = term.sql
     return keyOfItem(term, item)
   }
 
@@ -344,32 +355,32 @@ function hasDistance(cursor: Cursor, skipped = 0): boolean {
   return /^range (?!(?:between (?:unbounded preceding|current row) and )?(?:unbounded|current)\b)/.test(frame)
 }
 
-/**
- * Resolves a column position, as in `order by 2`, to a select item. Returns undefined if there is a `*` at or before
- * that position, because the number of columns that `*` expands to is unknown.
- */
-function itemAt(items: readonly Item[], number: string): Item | undefined {
-  const first = items.slice(0, Number(number))
-  return first.includes(null) ? undefined : first.at(-1)
+/** Resolves a column position, as in `order by 2`. Returns undefined if the columns up to it are not known. */
+function outputAt(outputs: readonly Output[] = [], number: string): Output | undefined {
+  const first = outputs.slice(0, Number(number))
+  return first.some(({ name }) => name === null) ? undefined : first.at(-1)
 }
 
 /**
  * Returns the sort key for the select item that `term` refers to. If the item is non-deterministic, returns `term`
  * unchanged, because the sort key would evaluate the item a second time.
  */
-function keyOfItem(term: Term, item: Item | undefined): string {
+function keyOfItem(term: Term, item: Output | null | undefined): string {
   if (item === undefined || item === null) return term.sql
   return item.term.isCollated === true || isRandom(item.term) ? term.sql : sortKeySql(item.term)
 }
 
 /** Resolves a term to a column name of a compound query, or returns null. */
-function columnOfCompound(term: Term, { first }: Query): string | null {
-  const items = first ?? []
-  const item = /^\d+$/.test(term.literal ?? '')
-    ? itemAt(items, term.literal as string)
-    : items.find(
-        (candidate) => candidate !== null && (candidate.name === term.column || candidate.term.sql === term.sql),
-      )
-  if (item === undefined || item === null) return items.includes(null) ? (term.column ?? null) : null
-  return items.find((candidate) => candidate?.name === item.name) === item ? item.name : null
+function columnOfCompound(term: Term, { outputs }: Query): string | null {
+  const columns = combineOutputs(outputs)
+  const isKnown = columns.every(({ name }) => name !== null)
+  if (/^\d+$/.test(term.literal ?? '')) return isKnown ? (columns[Number(term.literal) - 1]?.name ?? null) : null
+  if (!isKnown) return term.column ?? null
+  // Like SQLite, search each `select` in turn: first for the name, and then for the expression.
+  const places = outputs.flatMap((list) => [
+    list.findIndex(({ name }) => term.isQualified !== true && name?.toLowerCase() === term.column),
+    list.findIndex((output) => output.term.sql === term.sql),
+    list.findIndex((output) => normalize(output.term) === normalize(term)),
+  ])
+  return columns[places.find((at) => at >= 0) ?? -1]?.name ?? null
 }

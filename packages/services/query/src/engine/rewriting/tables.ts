@@ -3,7 +3,7 @@ import { columnTypeOf, formsOf, type TableColumn } from './column-types.ts'
 import type { Cursor } from './cursor.ts'
 import { type ExpressionRewriter, QUERY, type StatementContext } from './expressions.ts'
 import { findColumn, joinColumns, type ScopeColumn } from './scope.ts'
-import { quoteIdentifier, type Term } from './terms.ts'
+import { quoteIdentifier, RefusedExpression, type Term } from './terms.ts'
 
 /** What the tables of a statement need from the rest of it. */
 export interface TableContext extends Pick<StatementContext, 'clauses' | 'constructs' | 'lookups' | 'scope'> {
@@ -188,7 +188,7 @@ export class TableRewriter {
       cursor.expect(')')
       const alias = this.alias()
       if (alias === null) return `(${sql})`
-      if (sources.length > 1) throw new Error('a join in parentheses has an alias')
+      if (sources.length > 1) throw new RefusedExpression('A join in parentheses cannot have an alias. Write (select … from …) instead.')
       sources[0] = { ...(sources.at(0) as Source), alias: alias.toLowerCase() }
       return `(${sql}) as ${quoteIdentifier(alias)}`
     }

@@ -10,6 +10,8 @@ import { checkedSql, type Operand, typeOf } from './json-operands.ts'
 export interface Term extends Operand {
   /** The lowercase column name, if the term is a bare column. */
   readonly column?: string
+  /** The name of the bare column as its table spells it. */
+  readonly declaredName?: string
   /** Whether the bare column is written with the name of its table. */
   readonly isQualified?: boolean
   /** The column of a topic that the term passes on unchanged. */
@@ -55,6 +57,19 @@ export function isRandom({ sql }: Term): boolean {
 
 export function sortKeySql(term: Term): string {
   return term.isCollated === true ? term.sql : `${FUNCTIONS.sortKey}(${term.literal ?? term.sql})`
+}
+
+/** SQLite's limit on the columns of a query. */
+const MAX_RESULT_COLUMNS = 2_000
+
+/**
+ * Returns the SQL for column `at` of the `distinct` or set operator at `position`, in which equal values are spelled
+ * alike. With `form`, it returns that form of the first equal value instead.
+ */
+export function firstSpellingSql(term: Term, position: number, at: number, form?: string): string {
+  if (term.isCollated === true) return form ?? term.sql
+  const values = [position * MAX_RESULT_COLUMNS + at, term.sql, ...(form === undefined ? [] : [form])]
+  return `${FUNCTIONS.firstSpelling}(${values.join(', ')})`
 }
 
 /** Whether a term is a string literal that is not JSON. */
@@ -251,7 +266,7 @@ function rowInQuery(row: Term, width: number, query: string): string {
   const among = (left: KeyOf, right = left): string =>
     `${rowKeys(row, width, left)} in ${rowKeys({ sql: `(${query})` }, width, right)}`
   if (row.parts?.some(({ isCollated }) => isCollated === true) === true) return `(${among(sortKeySql)})`
-  if (width > MAX_COLUMNS) throw new Error(`a row before "in" has more than ${MAX_COLUMNS} columns`)
+  if (width > MAX_COLUMNS) throw new RefusedExpression(`A row before "in" has more than ${MAX_COLUMNS} columns. Use "exists" instead.`)
   const keys =
     (crossed: number, side: number): KeyOf =>
     (term, at) =>
