@@ -9,7 +9,6 @@ export interface ResultNote {
     | 'without-leader'
     | 'deleted'
     | 'open-transaction'
-    | 'range'
     | 'record-limit'
     | 'row-limit'
     | 'unverified'

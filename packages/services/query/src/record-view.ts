@@ -104,9 +104,9 @@ export class RecordView {
     return value === null ? `key: ${key}` : `key: ${key}; value: ${value}`
   }
 
-  /** Returns why a key or value is null although the record has one, or null if it has not been read or is intact. */
-  loss(part: RecordPart): string | null {
-    return this[part]?.form === 'none' ? this[part].error : null
+  /** Returns why a key or value could not be decoded, or null if it has not been read or is intact. */
+  errorOf(part: RecordPart): string | null {
+    return this[part]?.error ?? null
   }
 
   /** Returns the column `error`: why the record cannot be decoded, or else why it does not fit its topic's subject. */

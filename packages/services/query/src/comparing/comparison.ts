@@ -41,6 +41,7 @@ export type OnWarning = (
  *   differently, such as the versions "1.10" and "1.1", are not equal.
  * - When a string is compared with a number, a time counts as epoch milliseconds. Any other non-numeric string is
  *   neither less than, equal to nor greater than the number.
+ * - A number that is held as a string because of its length comes before other strings, as it does when sorted.
  * - All other strings are compared by code points.
  */
 export function comparison(operator: Operator, onWarning: OnWarning = () => {}): (a: Scalar, b: Scalar) => boolean {
@@ -127,9 +128,20 @@ function compareTexts(a: string, b: string, { onWarning, isEquality }: CompareCo
   const left = spelledKey(a)
   const right = left === null ? null : spelledKey(b)
   if (left !== null && right !== null) return compareKeys(left, right)
+  if (!isEquality && (isLongNumber(a) || isLongNumber(b))) return compareKeys(sortKey(a), sortKey(b))
   // Compare as UTF-8 bytes, like SQLite. JavaScript's UTF-16 order differs for characters above U+FFFF.
   if (!isEquality && /[\u{10000}-\u{10ffff}]/u.test(a + b)) return Buffer.compare(Buffer.from(a), Buffer.from(b))
   return compareKeys(a, b)
+}
+
+/** Whether text may be a number that has too many digits for any other type. */
+function isLongNumber(text: string): boolean {
+  return (
+    text.length > 15 &&
+    /^-?(?:[1-9]|0\.)/.test(text) &&
+    numberKey(text) !== null &&
+    typeof heldNumber(text) === 'string'
+  )
 }
 
 /**

@@ -43,6 +43,7 @@ export const FUNCTIONS = {
   quoteLongNumbers: 'millrace_quote_long_numbers',
   fieldText: 'millrace_field_text',
   jsonOperand: 'millrace_json_operand',
+  besideHex: 'millrace_beside_hex',
   notJson: 'millrace_not_json',
   condition: 'millrace_condition',
   time: 'millrace_time',
@@ -147,6 +148,12 @@ function addComparisons(add: AddFunction, onWarning: OnWarning): void {
         'json-operand',
       )
     return value
+  })
+  add(FUNCTIONS.besideHex, (value) => {
+    if (typeof value !== 'number' && typeof value !== 'bigint') return value
+    throw new Error(
+      "A binary key or value is hex text, so it cannot be used as a number or compared with one. For a 64-bit integer n, compare it with printf('%016x', n).",
+    )
   })
   add(FUNCTIONS.ranked, (value) => (typeof value === 'object' ? value : withSortKey(value)))
   add(FUNCTIONS.unranked, (value) => (typeof value === 'string' ? stripSortKey(value) : value))

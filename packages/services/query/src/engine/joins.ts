@@ -1,9 +1,9 @@
 import { DatabaseSync } from 'node:sqlite'
 import { tokenize } from '../tokens.ts'
 import { addFunctions } from './functions.ts'
-import { createTableSql, type ShownNames } from './messages.ts'
+import { createTableSql } from './messages.ts'
 import type { Lookup } from './rewriting/lookups.ts'
-import { type RewriteResult, rewriteStatement } from './rewriting/statement.ts'
+import { type RewriteOptions, type RewriteResult, rewriteStatement } from './rewriting/statement.ts'
 import type { StoredQuery } from './rewriting/tables.ts'
 import { isRandom, quoteIdentifier } from './rewriting/terms.ts'
 
@@ -21,7 +21,7 @@ interface Index {
  */
 export function rewriteWithIndexes(
   sql: string,
-  options: { readonly topics: readonly string[]; readonly names?: ShownNames },
+  options: Omit<RewriteOptions, 'lookups'> & { readonly topics: readonly string[] },
 ): RewriteResult & { readonly indexes: readonly string[] } {
   const rewrite = (lookups: readonly Lookup[]): RewriteResult => rewriteStatement(sql, { ...options, lookups })
   const plain = rewrite([])

@@ -28,6 +28,12 @@ export function createTableSql(quotedName: string): string {
  */
 export type ColumnFormat = 'plain' | 'json' | 'number'
 
+/** A row of a result. */
+export type QueryRow = readonly SqlValue[] & {
+  /** The places in `json` columns whose text only looks like an object or a list. */
+  readonly textAt?: readonly number[]
+}
+
 /** The columns of a result. */
 export interface ResultColumns {
   /** The names, made unique: a second `key` becomes `key:1`. */
@@ -43,14 +49,23 @@ export type TopicRow = readonly (string | number | null)[]
  */
 export type ShownNames = ReadonlyMap<string, ReadonlySet<string>>
 
+/** What loading has found out about the records. */
+export interface Findings {
+  readonly names: ShownNames
+  /** The parts that are binary in some record, and so are held as hex, by topic. */
+  readonly hexParts: ReadonlyMap<string, ReadonlySet<RecordPart>>
+}
+
 /** How a statement uses records. */
 export interface Uses {
   /** The record parts in which the statement looks up fields. */
   readonly fieldsOf: ReadonlySet<RecordPart>
   /** The record parts that it names. A `*` does not count, because it also shows the column `error`. */
   readonly named: readonly RecordPart[]
-  /** Whether it deals with undecodable records itself, by reading the column `error` or applying `json_valid`. */
-  readonly checksRecords: boolean
+  /** The topics whose undecodable records it deals with itself, by reading `error` or applying `json_valid`. */
+  readonly checkedTopics: readonly string[]
+  /** Whether it matches the rows of one table with those of another: in a join, a subquery, `intersect` or `except`. */
+  readonly matchesTables: boolean
 }
 
 /** The requests that the SQLite process accepts. It sends one response per request, in request order. */
@@ -78,13 +93,13 @@ export interface Requests {
     readonly ask: {
       readonly sql: string
       readonly maxRowBytes?: number
-      readonly names?: ShownNames
+      readonly findings?: Findings
       readonly skipUndecodable?: boolean
     }
     readonly answer: ResultColumns
   }
   /** Returns up to `max` more rows. An empty response ends the result. */
-  next: { readonly ask: { readonly max: number }; readonly answer: readonly (readonly SqlValue[])[] }
+  next: { readonly ask: { readonly max: number }; readonly answer: readonly QueryRow[] }
   /** Returns the notes collected so far about the result. */
   notes: { readonly ask: object; readonly answer: readonly ResultNote[] }
   /** Removes the rows of a topic. */

@@ -11,9 +11,10 @@ import {
   type EngineResponse,
   type AnyRequest,
   type CheckResult,
+  type Findings,
+  type QueryRow,
   type RequestName,
   type Requests,
-  type ShownNames,
   sizeOfRow,
   type SqlValue,
   type ResultColumns,
@@ -83,6 +84,7 @@ class Program {
   private readonly withOwnErrors: WithOwnErrors
   private readonly tables = new TopicTables(this.db)
   private columns: readonly string[] = []
+  private jsonForms: ReadonlyMap<number, string> = new Map()
   private rows: Iterator<Record<string, SqlValue>> | null = null
   private statement: StatementSync | null = null
   private skipUndecodable = false
@@ -100,7 +102,8 @@ class Program {
     this.withOwnErrors = addFunctions(this.db, (sentence, kind) => {
       if (kind.endsWith('not-json') && !this.skipUndecodable) throw new NotJson(sentence())
       // Keys and values that are not JSON were already counted while the records were loaded.
-      if (kind !== 'record-not-json' && !this.warnedKinds.has(kind)) this.notes.push({ kind: 'inexact', message: sentence() })
+      if (kind !== 'record-not-json' && !this.warnedKinds.has(kind))
+        this.notes.push({ kind: 'inexact', message: sentence() })
       this.warnedKinds.add(kind)
     })
   }
@@ -120,10 +123,10 @@ class Program {
       this.tables.insert(request)
       return null
     },
-    run: ({ sql, maxRowBytes = MAX_ROW_BYTES, names = new Map(), skipUndecodable = false }) => {
+    run: ({ sql, maxRowBytes = MAX_ROW_BYTES, findings, skipUndecodable = false }) => {
       this.skipUndecodable = skipUndecodable
       this.maxRowBytes = maxRowBytes
-      return this.run(sql, names)
+      return this.run(sql, findings)
     },
     next: ({ max }) => this.next(max),
     notes: () => this.notes,
@@ -158,27 +161,28 @@ class Program {
    * Starts the statement and returns its column names. The statement runs as a view, so SQLite makes duplicate column
    * names unique.
    */
-  private run(sql: string, names: ShownNames): ResultColumns {
+  private run(sql: string, findings: Findings | undefined): ResultColumns {
     this.rows?.return?.()
     this.notes = []
     this.warnedKinds.clear()
     this.db.exec(`drop view if exists ${quoteIdentifier(RESULT)}`)
-    const rewritten = rewriteWithIndexes(sql, { topics: this.tables.topics, names })
+    const rewritten = rewriteWithIndexes(sql, { ...findings, topics: this.tables.topics, withJsonForms: true })
     const unverified = [...rewritten.constructs].filter((name) => !VERIFIED.has(name))
     const message = `SQLite's rules apply to ${unverified.join(', ')}. They can differ from PostgreSQL's.`
     if (unverified.length > 0) this.notes.push({ kind: 'unverified', message })
     createIndexes(this.db, rewritten.indexes)
     this.db.prepare(asView(rewritten.sql)).run()
     const columns = this.db.prepare(`pragma table_info(${quoteIdentifier(RESULT)})`).all()
-    this.columns = columns.map(({ name }) => String(name))
+    this.jsonForms = rewritten.jsonForms
+    this.columns = columns.slice(0, columns.length - this.jsonForms.size).map(({ name }) => String(name))
     this.statement = this.db.prepare(`select * from ${quoteIdentifier(RESULT)}`)
     this.statement.setReadBigInts(true)
     this.rows = this.statement.iterate() as Iterator<Record<string, SqlValue>>
     return { columns: this.columns, formats: this.columns.map((name) => rewritten.formatOf(name)) }
   }
 
-  private next(max: number): readonly (readonly SqlValue[])[] {
-    const found: (readonly SqlValue[])[] = []
+  private next(max: number): readonly QueryRow[] {
+    const found: QueryRow[] = []
     let size = 0
     while (found.length < max && size < MAX_RESPONSE_BYTES) {
       const { value, done = false } = this.rows?.next() ?? { value: null, done: true }
@@ -198,7 +202,10 @@ class Program {
         break
       }
       size += bytes
-      found.push(values)
+      const textAt: number[] = []
+      for (const [at, name] of this.jsonForms)
+        if (/^\s*[[{]/.test(String(values[at])) && String(row[name]).startsWith('"')) textAt.push(at)
+      found.push(textAt.length === 0 ? values : Object.assign(values, { textAt }))
     }
     return found
   }

@@ -2,15 +2,15 @@ import { MillraceError } from '@millrace/base'
 import type { Client, StartPosition } from '@millrace/client'
 import type { RecordDecoder } from '../decoding/record-decoder.ts'
 import { Engine } from '../engine/engine.ts'
-import type { ResultColumns } from '../engine/messages.ts'
+import type { QueryRow, ResultColumns } from '../engine/messages.ts'
 import type { ResultNote } from '../notes.ts'
 import { chunkRecords } from '../reading/sizes.ts'
 import { type Token, tokenize } from '../tokens.ts'
 import { DEFAULTS } from './bounds.ts'
 import { Skips } from './missed.ts'
-import { planQuery, type QueryPlan, withAdvice } from './plan.ts'
-import { type QueryRow, readRows } from './query.ts'
-import { RowWriter } from './rows.ts'
+import { planQuery, type QueryPlan, type TopicPlan, withAdvice } from './plan.ts'
+import { readRows } from './query.ts'
+import { LoadFindings, RowWriter } from './rows.ts'
 
 export interface FollowOptions {
   readonly decode: RecordDecoder
@@ -45,9 +45,10 @@ export async function followQuery(client: Client, sql: string, options: FollowOp
       partitions: options.partitions,
       skipUndecodable: options.skipUndecodable,
     })
-    const topic = await topicToFollow(engine, plan)
-    const names = new Map<string, Set<string>>()
-    const writer = new RowWriter(decode, plan, names)
+    const followed = await topicToFollow(engine, plan)
+    const { topic } = followed
+    const findings = new LoadFindings()
+    const writer = new RowWriter(decode, plan, followed, findings)
     await onRows(await engine.request('run', { sql }), [])
     const reported = new Set<ResultNote['kind']>()
     const report = (notes: readonly ResultNote[]): void => {
@@ -67,7 +68,7 @@ export async function followQuery(client: Client, sql: string, options: FollowOp
         report(writer.gaps.notes)
         if (rows.length === 0) continue
         await engine.request('insert', { topic, rows, fields: writer.fields })
-        const columns = await engine.request('run', { sql, names, skipUndecodable: plan.skipUndecodable })
+        const columns = await engine.request('run', { sql, findings, skipUndecodable: plan.skipUndecodable })
         for await (const found of readRows(engine)) await onRows(columns, found)
         report(await engine.request('notes', {}))
         await engine.request('clear', { topic })
@@ -88,7 +89,7 @@ const NEEDS_OTHERS: ReadonlySet<string> = new Set(
 )
 
 /** Returns the topic that the statement reads. Throws if the statement combines several records. */
-async function topicToFollow(engine: Engine, { sql, topics }: QueryPlan): Promise<string> {
+async function topicToFollow(engine: Engine, { sql, topics }: QueryPlan): Promise<TopicPlan> {
   const words = tokenize(sql).filter(({ kind }) => kind === 'name')
   const word = words.find(({ text }) => NEEDS_OTHERS.has(text)) ?? secondSelect(words)
   if (word !== undefined) throw notPlain(`It has "${word.text}".`)
@@ -98,7 +99,7 @@ async function topicToFollow(engine: Engine, { sql, topics }: QueryPlan): Promis
   // row even then.
   await engine.request('run', { sql })
   if ((await engine.request('next', { max: 1 })).length > 0) throw notPlain('It aggregates over all records.')
-  return first.topic
+  return first
 }
 
 function secondSelect(words: readonly Token[]): Token | undefined {

@@ -59,7 +59,7 @@ export async function loadTopic(
   else ranges = await loadSome(plan, counter, context)
   const { seen, tooOld } = counter
   const notes = await missedNotes(context.client, plan, { ranges, records: seen.records + tooOld })
-  return { seen, isPartial: plan.isPartial || tooOld > 0, notes }
+  return { seen, isPartial: plan.isPartial || seen.isCut || tooOld > 0, notes }
 }
 
 /** Copies the first or last records, and returns their ranges. */

@@ -11,6 +11,7 @@ import { latestStart, type Pushdown, planPushdown } from './pushdown.ts'
 export interface TopicPlan {
   readonly topic: string
   readonly topicId: string
+  readonly pushdown: Pushdown
   readonly ranges: readonly OffsetRange[]
   /** The end offset of each range's partition, including records of open transactions. */
   readonly written: readonly (number | null)[]
@@ -22,15 +23,14 @@ export interface TopicPlan {
   readonly isFromStart: boolean
   /** The earliest timestamp within `sinceMs`. Records that arrived late can be older, although they are in `ranges`. */
   readonly oldestMs: number
-  /** Whether the bounds leave out offsets. */
+  /** Whether the bounds leave out partitions or offsets. */
   readonly isPartial: boolean
 }
 
 export interface QueryPlan {
   readonly sql: string
-  readonly pushdown: Pushdown
   readonly uses: Uses
-  /** Whether what cannot be decoded counts as null, instead of failing the query. */
+  /** Whether what cannot be decoded counts as null in every topic, instead of failing the query. */
   readonly skipUndecodable: boolean
   readonly topics: readonly TopicPlan[]
 }
@@ -41,11 +41,16 @@ export interface QueryPlan {
  */
 export async function planQuery(client: Client, engine: Engine, sql: string, bounds: QueryBounds): Promise<QueryPlan> {
   const names = await findTopics(client, engine, sql)
-  const pushdown = planPushdown(sql)
-  const fromMs = latestStart([pushdown.fromMs, await evaluateTime(engine, pushdown.fromSql)])
-  const topics = await Promise.all(names.map((topic) => planTopic(client, topic, { bounds, pushdown, fromMs })))
   const uses = await engine.request('uses', { sql })
-  return { sql, pushdown, uses, skipUndecodable: bounds.skipUndecodable === true || uses.checksRecords, topics }
+  const limits = new Map<string, Limits>()
+  // The engine runs one statement at a time.
+  for (const topic of names) {
+    const pushdown = planPushdown(sql, topic)
+    const fromMs = latestStart([pushdown.fromMs, await evaluateTime(engine, pushdown.fromSql)])
+    limits.set(topic, { bounds, pushdown, fromMs })
+  }
+  const topics = await Promise.all(Array.from(limits, ([topic, own]) => planTopic(client, topic, own)))
+  return { sql, uses, skipUndecodable: bounds.skipUndecodable === true, topics }
 }
 
 /**
@@ -152,6 +157,7 @@ async function planTopic(client: Client, topic: string, { bounds, pushdown, from
   return {
     topic,
     topicId,
+    pushdown,
     ranges,
     written: await client.admin.partitionOffsets(ranges, 'latest'),
     ofRecords: estimateRecords(all),
@@ -159,7 +165,9 @@ async function planTopic(client: Client, topic: string, { bounds, pushdown, from
     maxRecords: maxRecords ?? Number.POSITIVE_INFINITY,
     isFromStart: bounds.from !== undefined,
     oldestMs,
-    isPartial: countOffsets(given) < countOffsets(all),
+    isPartial:
+      countOffsets(given) < countOffsets(all) ||
+      known.some((partition) => bounds.partitions?.includes(partition) === false),
   }
 }
 

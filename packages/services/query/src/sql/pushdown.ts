@@ -35,12 +35,12 @@ interface Condition {
 }
 
 /**
- * Finds the conditions that can be used to skip records before they are loaded. Only a single `select` from one topic
- * is analyzed. In other statements, a record that fails a condition may still affect the result.
+ * Finds the conditions that can be used to skip records of a topic before they are loaded. Only the `where` clause of
+ * the outermost `select` is analyzed, and only if the statement reads the topic nowhere else.
  */
-export function planPushdown(sql: string): Pushdown {
+export function planPushdown(sql: string, topic: string): Pushdown {
   const tokens = tokenize(sql)
-  const conditions = extractConditions(tokens)
+  const conditions = extractConditions(tokens, topic.toLowerCase())
   const valuesOf = (column: string, operators: string): readonly (readonly Token[])[] =>
     conditions.flatMap((condition) =>
       condition.column === column && operators.split(' ').includes(condition.operator) ? [condition.value] : [],
@@ -127,36 +127,54 @@ function usedFields(tokens: readonly Token[]): readonly string[] | null {
 }
 
 const CLAUSES: ReadonlySet<string> = new Set(['group', 'having', 'window', 'order', 'limit'])
-const NOT_PLAIN: ReadonlySet<string> = new Set([
-  'union',
-  'intersect',
-  'except',
-  'join',
-  'with',
-  'or',
-  'case',
-  'collate',
-])
+const NOT_PLAIN: ReadonlySet<string> = new Set(['union', 'intersect', 'except', 'or', 'case', 'collate'])
+const AFTER_TABLE = /^(?:natural|left|right|full|inner|cross|join|on|using|not|indexed|where)$/
 
-/** Extracts the `and`-joined conditions from the `where` clause of a simple statement. */
-function extractConditions(tokens: readonly Token[]): readonly Condition[] {
-  const keywords = tokens.map(({ kind, text }) => (kind === 'name' ? text : ''))
-  if (keywords[0] !== 'select' || keywords.lastIndexOf('select') !== 0) return []
+function wordOf(token: Token | undefined): string {
+  return token?.kind === 'name' || token?.kind === 'sign' ? token.text : ''
+}
+
+/** Returns the lowercase name by which the columns of a topic are qualified, if it is read only in `from`. */
+function findAlias(topic: string, tokens: readonly Token[], from: readonly Token[]): string | null {
+  const [use, second] = tokens.filter(
+    ({ text }, at) =>
+      text.toLowerCase() === topic &&
+      wordOf(tokens[at + 1]) !== '.' &&
+      !/^(?:as|by|->>?)$/.test(wordOf(tokens[at - 1])),
+  )
+  const at = from.indexOf(use as Token)
+  if (second !== undefined || at < 0 || !/^(?:from|join|,)$/.test(wordOf(from[at - 1]))) return null
+  const next = from[wordOf(from[at + 1]) === 'as' ? at + 2 : at + 1]
+  return next === undefined || wordOf(next) === ',' || AFTER_TABLE.test(wordOf(next)) ? topic : next.text.toLowerCase()
+}
+
+/**
+ * Extracts a topic's `and`-joined conditions from the `where` clause. None of them holds for null, so they also rule
+ * out the rows that an outer join adds in place of a skipped record.
+ */
+function extractConditions(tokens: readonly Token[], topic: string): readonly Condition[] {
   const outer = outerTokens(tokens)
-  const from = outer.findIndex(({ kind, text }) => kind === 'name' && text === 'from')
-  const where = outer.findIndex(({ kind, text }) => kind === 'name' && text === 'where')
-  const source = outer.slice(from + 1, where).filter(({ kind, text }) => !(kind === 'name' && text === 'as'))
-  // The `from` clause must be just a topic name with an optional alias.
-  const isPlain =
-    from > 0 && where > from && source.length <= 2 && source.every(({ kind }) => kind === 'name' || kind === 'quoted')
-  if (!isPlain) return []
+  const words = outer.map(wordOf)
+  const [from, where] = [words.indexOf('from'), words.indexOf('where')]
+  if (from < 0 || where < from || words.indexOf('select') !== words.lastIndexOf('select')) return []
+  const source = outer.slice(from + 1, where).filter((token) => wordOf(token) !== 'as')
+  // In a statement with nothing but a topic and its alias, every column belongs to that topic.
+  const isOnlyTable =
+    tokens.map(wordOf).lastIndexOf('select') === 0 &&
+    source.length <= 2 &&
+    source.every(({ kind }) => kind === 'name' || kind === 'quoted')
+  const alias = findAlias(topic, tokens, outer.slice(from, where))
+  const isOwn = ([table, dot]: readonly Token[]): boolean =>
+    isOnlyTable || (wordOf(dot) === '.' && table?.text.toLowerCase() === alias)
   const rest = outer.slice(where + 1)
   const end = rest.findIndex(
     ({ kind, text }) => kind === 'end' || (kind === 'sign' && text === ';') || (kind === 'name' && CLAUSES.has(text)),
   )
   const clause = rest.slice(0, end)
   if (clause.some(({ kind, text }) => kind === 'name' && NOT_PLAIN.has(text))) return []
-  return splitAtAnd(clause).flatMap((part) => parseCondition(part, tokens))
+  return splitAtAnd(clause)
+    .filter(isOwn)
+    .flatMap((part) => parseCondition(part, tokens))
 }
 
 /** Drops the tokens inside parentheses, but keeps the parentheses. */

@@ -1,13 +1,14 @@
+import { MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import type { RecordDecoder } from '../decoding/record-decoder.ts'
 import { Engine } from '../engine/engine.ts'
-import { type ResultColumns, sizeOfRow, type SqlValue } from '../engine/messages.ts'
+import { type QueryRow, type ResultColumns, sizeOfRow } from '../engine/messages.ts'
 import { QueryLimitError } from '../errors.ts'
 import type { ResultNote } from '../notes.ts'
 import { DEFAULTS, type QueryBounds } from './bounds.ts'
 import { loadTopic, type ScanStats } from './load.ts'
 import { planQuery, type TopicPlan, withAdvice } from './plan.ts'
-import { RowWriter } from './rows.ts'
+import { LoadFindings, RowWriter } from './rows.ts'
 
 export interface QueryOptions extends QueryBounds {
   readonly decode: RecordDecoder
@@ -20,8 +21,6 @@ export interface QueryOptions extends QueryBounds {
    */
   readonly maxRowBytes?: number | undefined
 }
-
-export type QueryRow = readonly SqlValue[]
 
 /** A running query whose topics are loaded, and whose rows can be read. */
 export interface OpenQuery extends ResultColumns {
@@ -51,15 +50,15 @@ export async function withQuery<T>(
     const { maxBytes = DEFAULTS.maxBytes, maxRowBytes = Number.POSITIVE_INFINITY, onProgress = () => {} } = options
     const seen: ScanStats[] = []
     const ofRecords: ResultNote[] = []
-    const names = new Map<string, Set<string>>()
+    const findings = new LoadFindings()
     for (const topic of plan.topics) {
-      const writer = new RowWriter(options.decode, plan, names)
+      const writer = new RowWriter(options.decode, plan, topic, findings)
       const own = await loadTopic(topic, { client, engine, writer, maxBytes, signal, onProgress })
       seen.push(own.seen)
-      if (own.isPartial && plan.topics.length > 1) ofRecords.push(rangeNote(topic))
+      if (own.isPartial && plan.topics.length > 1 && plan.uses.matchesTables) throw partialJoin(topic)
       ofRecords.push(...(own.seen.isCut ? [truncationNote(topic)] : []), ...own.notes, ...writer.gaps.notes)
     }
-    const columns = await engine.request('run', { sql, maxRowBytes, names, skipUndecodable: plan.skipUndecodable })
+    const columns = await engine.request('run', { sql, maxRowBytes, findings, skipUndecodable: plan.skipUndecodable })
     const notes = async (): Promise<readonly ResultNote[]> => [...ofRecords, ...(await engine.request('notes', {}))]
     return await use({ ...columns, seen, rows: readRows(engine), notes })
   } catch (error) {
@@ -75,10 +74,12 @@ function truncationNote({ topic, maxRecords, isFromStart }: TopicPlan): ResultNo
   return { kind: 'record-limit', message, topic, count: maxRecords }
 }
 
-/** The range applies to every topic, although a join often needs all records of one, such as a table of customers. */
-function rangeNote({ topic }: TopicPlan): ResultNote {
-  const message = `The range leaves out records of ${topic}, so a join or subquery finds no match in them. To limit only one topic, query all records with a condition such as t.time > datetime('now', '-1 hour').`
-  return { kind: 'range', message, topic }
+/** A join often needs all records of one topic, such as a table of customers, and only the user knows of which. */
+function partialJoin({ topic }: TopicPlan): MillraceError {
+  const message = `The range leaves out records of ${topic}, which the join or subquery may need.`
+  return new MillraceError('REQUEST_REFUSED', message, {
+    fix: "Query all records, and limit each topic in the statement, as in: from orders o join … where o.time > datetime('now', '-1 hour').",
+  })
 }
 
 /** The longest delay that Node's timers support. A longer one would fire at once. */

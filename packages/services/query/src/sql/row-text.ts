@@ -1,8 +1,7 @@
 import { rawNumber } from '@millrace/base'
 import { stringify } from 'csv-stringify/sync'
 import { heldNumber } from '../comparing/numbers.ts'
-import type { ColumnFormat, ResultColumns, SqlValue } from '../engine/messages.ts'
-import type { QueryRow } from './query.ts'
+import type { ColumnFormat, QueryRow, ResultColumns, SqlValue } from '../engine/messages.ts'
 
 /**
  * Formats rows as JSON. An object or list in a column of JSON is embedded unquoted, so that other tools can read its
@@ -10,7 +9,7 @@ import type { QueryRow } from './query.ts'
  */
 export function jsonRows({ columns, formats }: ResultColumns, rows: readonly QueryRow[]): string {
   const member = (row: QueryRow, at: number): string =>
-    `${JSON.stringify(columns[at])}:${toJson(row[at] ?? null, formats[at])}`
+    `${JSON.stringify(columns[at])}:${toJson(row[at] ?? null, row.textAt?.includes(at) === true ? 'plain' : formats[at])}`
   return rows.map((row) => `{${columns.map((_, at) => member(row, at)).join()}}\n`).join('')
 }
 

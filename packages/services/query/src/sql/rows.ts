@@ -8,10 +8,16 @@ import type { TopicRow, Uses } from '../engine/messages.ts'
 import { UndecodableError } from '../errors.ts'
 import { Gaps } from '../notes.ts'
 import { headerText, RecordView } from '../record-view.ts'
-import type { QueryPlan } from './plan.ts'
+import type { QueryPlan, TopicPlan } from './plan.ts'
 import type { FieldPredicate, Pushdown } from './pushdown.ts'
 
 const isEqual = comparison('=')
+
+/** The `Findings` that the writers of a query fill. */
+export class LoadFindings {
+  readonly names = new Map<string, Set<string>>()
+  readonly hexParts = new Map<string, Set<RecordPart>>()
+}
 
 /** Turns the records of a topic into rows of SQLite. Decodes only what the statement needs. */
 export class RowWriter {
@@ -22,21 +28,20 @@ export class RowWriter {
   private readonly uses: Uses
   private readonly parts: readonly RecordPart[]
   private readonly names: Map<string, Set<string>>
+  private readonly hexParts = new Set<RecordPart>()
   /** The message types whose field names have been added to `names`. */
   private readonly named = new WeakSet<object>()
   private readonly skipUndecodable: boolean
 
-  /**
-   * `names` is an output. The writer fills it with each declared Protobuf field name, and the names under which that
-   * field is displayed.
-   */
-  constructor(decoder: RecordDecoder, { pushdown, uses, skipUndecodable }: QueryPlan, names: Map<string, Set<string>>) {
-    this.names = names
+  constructor(decoder: RecordDecoder, { uses, skipUndecodable }: QueryPlan, plan: TopicPlan, findings: LoadFindings) {
+    const { topic, pushdown } = plan
+    this.names = findings.names
+    findings.hexParts.set(topic, this.hexParts)
     const { columns } = pushdown
     this.decoder = decoder
     this.pushdown = pushdown
     this.uses = uses
-    this.skipUndecodable = skipUndecodable
+    this.skipUndecodable = skipUndecodable || uses.checkedTopics.includes(topic)
     this.parts = (['key', 'value'] as const).filter((part) => columns.has(part) || columns.has('error'))
   }
 
@@ -63,7 +68,7 @@ export class RowWriter {
 
   private checkDecoded(view: RecordView): void {
     for (const part of this.uses.named) {
-      const reason = view.loss(part)
+      const reason = view.errorOf(part)
       if (reason === null) continue
       const { topic, partition, offset } = view.record
       const where = `topic ${topic} partition ${partition} offset ${offset}`
@@ -89,6 +94,7 @@ export class RowWriter {
   private cell(view: RecordView, part: RecordPart): string | null {
     if (!this.parts.includes(part)) return null
     const text = view.sqlText(part)
+    if (view.read(part).form === 'bytes') this.hexParts.add(part)
     // Call `fields` only for its side effect: if the key or value has no fields, the view records that for the result's
     // notes.
     if (this.uses.fieldsOf.has(part)) view.fields(part)

@@ -53,6 +53,25 @@ it(`distinct and set operators treat all spellings of a value as one (seed ${SEE
   }
 })
 
+it(`min, max and < agree for numbers of any length, and for a long number beside text (seed ${SEED})`, () => {
+  const draw = new Draw(new SeededRandom(`order ${SEED}`))
+  const digits = (count: number): string => Array.from({ length: count }, () => draw.pick(['0', '1', '9'])).join('')
+  const number = (length: number): string =>
+    `${draw.pick(['', '-'])}${draw.between(1, 9)}${digits(length)}${draw.pick(['', '.5', `.${digits(20)}`])}`
+  const long = (): string => `${draw.pick(['', '-'])}${draw.between(1, 9)}${digits(20)}1`
+  const exact = (): string =>
+    draw.pick([`#`, '(1.0 * # + 0)', `('[#]'->>0)`]).replace('#', number(draw.pick([0, 1, 15, 16, 18, 19, 25])))
+  const pairs = Array.from({ length: 200 * inject('depth') }, () =>
+    draw.pick([
+      [exact(), exact()],
+      [long(), draw.pick(["'2x'", "'-x'", "'1a'", "'tea'", "'2026-01-31'"])],
+    ]),
+  )
+  const sql = `with pairs(a, b) as (values ${pairs.map((pair) => `(${pair.join()})`).join()})
+    select a, b from pairs where (a < b) != (max(a, b) != a) or (a > b) != (min(a, b) != a)`
+  expect(runStatement(sql)).toEqual([])
+})
+
 const TOPICS = {
   a: [
     ['10', '{"id":10,"n":3}'],
@@ -62,6 +81,8 @@ const TOPICS = {
 
 it.each([
   ["select key from a except select value->>'id' from a", []],
+  ["select max(value->'n') from a", ['3']],
+  ["select e.value || '' from json_each('[true, 1]') e", ['true', '1']],
   ['select key from a intersect values (9)', ['9']],
   ["select key from a union all select value->>'id' from a", ['10', '9', 10, 9]],
   ["select distinct key from a union all select distinct value->>'id' from a", ['10', '9', 10, 9]],

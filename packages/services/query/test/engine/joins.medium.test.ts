@@ -86,6 +86,28 @@ it(`lookups change nothing in the result of random joins (seed ${SEED})`, () => 
   }
 })
 
+it(`random outer joins of topics and subqueries take linear time (seed ${SEED})`, () => {
+  const random = new SeededRandom(`outer joins ${SEED}`)
+  const pick = (...choices: readonly string[]): string => choices[random.below(choices.length)] as string
+  const table = (): string =>
+    pick(
+      'a',
+      'c',
+      '(select * from a where offset > 0)',
+      '(select distinct key, value from b)',
+      '(select * from c union select * from c)',
+    )
+  const side = (alias: string): string => pick(`${alias}.key`, `${alias}.value->>'id'`)
+  const join = (alias: string, to: string): string =>
+    `${pick('left', 'right', 'full')} join ${table()} ${alias} on ${side(to)} = ${side(alias)}`
+  for (let round = 0; round < 15 * inject('depth'); round++) {
+    const from = `${table()} x ${join('y', 'x')} ${pick('', join('z', pick('x', 'y')))}`
+    const sql = `with c as (select key, max(value) as value from b group by 1) select y.key from ${from}`
+    const callsFor = (length: number): number => run(sql, [...Array.from({ length }).keys()], 'with indexes').calls
+    expect(callsFor(200), `in ${sql}`).toBeLessThan(5 * callsFor(50))
+  }
+})
+
 it('a recursive table, the current time and a correlated subquery are joined without a lookup', () => {
   for (const sql of [
     'with recursive r(n) as (select 0 union all select n + 1 from a join r on a.offset = r.n) select n from r',

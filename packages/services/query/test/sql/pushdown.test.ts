@@ -18,6 +18,9 @@ describe('conditions that make a query read less', () => {
     ['select * from t where offset between -1 and 7', { startOffset: 0, endOffset: 8 }],
     ['select * from t where offset > -1', { startOffset: 0 }],
     ["select * from t where time >= '1969-01-01'", { fromMs: 0 }],
+    ['select * from u left join t as x on 1 where x.offset >= 5 and u.offset < 9 and offset < 7', { startOffset: 5 }],
+    ["with c as (select * from u) select count(*) as t from t, c where t.key = 'a' and c.offset = 1", { key: 'a' }],
+    ["select * from t where t.key = 'a' and key in (select key from u)", { key: 'a' }],
     ['select * from t where offset = 5', { startOffset: 5, endOffset: 6 }],
     ['select * from "a-b" x where x.offset >= 5 and "offset" < 9 and 1 order by key', { startOffset: 5, endOffset: 9 }],
     [
@@ -38,7 +41,7 @@ describe('conditions that make a query read less', () => {
     [`select * from t where time >= ${DAY}`, { fromMs: DAY }],
     ["select * from t where time >= datetime('now', '-10 minutes')", { fromSql: "datetime('now', '-10 minutes')" }],
   ])('%s', (sql, found) => {
-    expect(planPushdown(sql)).toMatchObject({ ...NONE, ...found })
+    expect(planPushdown(sql, 't')).toMatchObject({ ...NONE, ...found })
   })
 
   it.each([
@@ -57,6 +60,12 @@ describe('conditions that make a query read less', () => {
     'select * from t where value = offset = 5',
     "select * from t, u where key = 'a'",
     "select * from t left join u on 1 where key = 'a'",
+    "select * from t left join u on t.key = 'a' where u.key = 'a'",
+    "select * from t x join t y on 1 where x.key = 'a'",
+    "select * from t x join u as t on 1 where t.key = 'a'",
+    "select * from t where t.key = 'a' and offset in (select offset from [t])",
+    "with c as (select * from t) select * from t, c where t.key = 'a'",
+    "select * from (select * from t limit 5) t where t.key = 'a'",
     "select * from t where key = 'a' union select * from t",
     "select (select count(*) from t) from t where key = 'a'",
     "select * from t where key = 'A' collate nocase",
@@ -65,11 +74,11 @@ describe('conditions that make a query read less', () => {
     'select * from t where time > datetime(value)',
     "select * from t -- where key = 'a'",
   ])('nothing is concluded from %s', (sql) => {
-    expect(planPushdown(sql)).toMatchObject(NONE)
+    expect(planPushdown(sql, 't')).toMatchObject(NONE)
   })
 
   it('only the columns that are named are read', () => {
-    const columns = (sql: string) => [...planPushdown(sql).columns]
+    const columns = (sql: string) => [...planPushdown(sql, 't').columns]
     expect(columns('select count(*) from t')).toEqual([])
     expect(columns('select Key, "VALUE" from t')).toEqual(['key', 'value'])
     expect(columns("select 1.0 * offset, '*' from t")).toEqual(['offset'])

@@ -1,10 +1,14 @@
 import { createTestCluster, type TestCluster, type TestTopic } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type QueryOptions, type QueryResult, RecordDecoder, runQuery } from '../../src/index.ts'
+import { jsonRows, type QueryOptions, type QueryResult, RecordDecoder, runQuery } from '../../src/index.ts'
 
 const TIME = Date.UTC(2026, 0, 31, 12)
 
 const MANY = 12_000
+
+function int64(number: number): Buffer {
+  return Buffer.from(number.toString(16).padStart(16, '0'), 'hex')
+}
 
 const TOPICS: Readonly<Record<string, TestTopic>> = {
   many: {
@@ -62,6 +66,9 @@ const TOPICS: Readonly<Record<string, TestTopic>> = {
       timestamp: Date.now() - ageMs,
     })),
   },
+  longs: { records: [10, 16].map((id) => ({ key: int64(id), value: int64(id) })) },
+  'schema-keys': { records: [{ key: Buffer.from([0, 0, 0, 0, 9, 6, ...Buffer.from('c-1')]), value: '{}' }] },
+  lists: { records: [{ value: { list: ['[1]', [1], true, { a: '{}' }, '{}'] } }] },
   empty: {},
 }
 
@@ -128,18 +135,76 @@ describe('a query', () => {
     ).toEqual([[4]])
   })
 
-  it('with a range leaves out old records that arrived late, and says if a join lacks records', async () => {
-    const sinceMs = 3_600_000
-    expect(await query("select sum(value->>'total') from late", { sinceMs })).toMatchObject({
+  it('fails for a key that it needs but cannot decode', async () => {
+    const sql = `select count(*) from "schema-keys" where key = 'c-1'`
+    await expect(query(sql)).rejects.toThrow('The key at topic schema-keys partition 0 offset 0 cannot be decoded')
+    expect(await rows(sql, { skipUndecodable: true })).toEqual([[0]])
+    expect(await rows('select value from "schema-keys"')).toEqual([['{}']])
+  })
+
+  it('skips the undecodable records only of the topic that it checks', async () => {
+    const sql = "select sum(b.value->>'total') from orders o join broken b on b.value->>'total' = o.value->>'id' where"
+    await expect(query(`${sql} o.error is null`)).rejects.toThrow('is not JSON')
+    await expect(query(`${sql} json_valid(o.value)`, { decode: new RecordDecoder({ value: 'json' }) })).rejects.toThrow(
+      'cannot be decoded',
+    )
+    expect(await rows(`${sql} json_valid(b.value)`)).toEqual([[10]])
+  })
+
+  it.each([
+    "select 1 from orders o join longs c on c.key = o.value->>'id'",
+    "select 1 from orders where value->>'id' in (select key from longs)",
+    'select 1 from (select max(value) as most from longs) where most > 9',
+    'select 1 from longs where key in (1, 2, 3, 4, 5, 6, 7, 8, 10)',
+    'select sum(value) from longs where offset = 1',
+  ])('does not take the hex of binary data for a decimal number: %s', async (sql) => {
+    await expect(query(sql)).rejects.toThrow('A binary key or value is hex text')
+  })
+
+  it('compares binary data with hex text, and with other binary data', async () => {
+    const sql = `select o.value->>'id' from orders o join longs c on c.key = printf('%016x', o.value->>'id')
+      where c.key = c.value and c.key like '%0' and c.key in (select key from longs)`
+    expect(await rows(sql)).toEqual([[16]])
+  })
+
+  it.each([
+    "select e.value as v from lists, json_each(lists.value, '$.list') e",
+    "select distinct v from (select e.value as v from lists, json_each(lists.value->'list') e limit 9)",
+    "select coalesce(e.value, l.value->>'none') as v from lists l, json_each(l.value->'list') e order by e.key",
+  ])('tells the lists and objects in a list from text that looks like them: %s', async (sql) => {
+    const result = await query(sql)
+    expect(jsonRows(result, result.rows)).toBe('{"v":"[1]"}\n{"v":[1]}\n{"v":1}\n{"v":{"a":"{}"}}\n{"v":"{}"}\n')
+  })
+
+  it('with a range leaves out old records that arrived late', async () => {
+    expect(await query("select sum(value->>'total') from late", { sinceMs: 3_600_000 })).toMatchObject({
       rows: [[101]],
       notes: [],
     })
-    const join = 'select count(*) from late join orders using (key)'
-    expect((await query(join, { sinceMs })).notes.map(({ kind, topic }) => `${kind} ${topic}`).toSorted()).toEqual([
-      'range late',
-      'range orders',
-    ])
-    expect(await query(join)).toMatchObject({ rows: [[18]], notes: [] })
+  })
+
+  const JOIN = 'select count(*) from late l join orders o using (key)'
+
+  it.each([
+    [JOIN, { sinceMs: 3_600_000 }],
+    [JOIN, { maxRecords: 10 }],
+    [JOIN, { partitions: [0] }],
+    ['select count(*) from late where key not in (select key from orders)', { from: { offset: 1 } }],
+    ['select key from late except select key from orders', { to: { offset: 3 } }],
+  ])('fails if a range leaves out records that it may have to match: %s, %j', async (sql, range) => {
+    await expect(query(sql, range)).rejects.toThrow(/^The range leaves out records of (?:late|orders)/)
+  })
+
+  it('accepts a range that leaves out nothing, or where topics are only appended', async () => {
+    expect(await query(JOIN, { from: { offset: 0 }, maxRecords: 30 })).toMatchObject({ rows: [[18]], notes: [] })
+    const sql = "select count(*) from (select 1 from late, json_each('[1]') union all select 1 from orders)"
+    expect(await query(sql, { sinceMs: 3_600_000 })).toMatchObject({ rows: [[2]], notes: [] })
+  })
+
+  it('reads only the part of a joined topic that a condition selects, and all of the other', async () => {
+    const { rows: found, seen } = await query(`${JOIN} where o.time >= '2026-01-31 12:00:20'`)
+    expect(found).toEqual([[6]])
+    expect(Object.fromEntries(seen.map(({ topic, records }) => [topic, records]))).toEqual({ late: 3, orders: 10 })
   })
 
   it('finds the same fields whether it keeps whole values or only the fields that it uses', async () => {

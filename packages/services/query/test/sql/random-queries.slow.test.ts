@@ -1,3 +1,4 @@
+import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { createTestCluster } from '@millrace/testing'
 import { expect, inject, it } from 'vitest'
@@ -74,5 +75,28 @@ it('a query finds the same records as a reference model', async () => {
     })
     const { rows } = await runQuery(cluster.client, sql, { decode: new RecordDecoder() })
     expect(rows, `seed ${seed}: ${sql}`).toEqual(expected.toSorted(([a], [b]) => ((a ?? '') < (b ?? '') ? -1 : 1)))
+  }
+})
+
+it('conditions that are pushed into one topic of a join change nothing in its result', async () => {
+  const topicOf = (name: string) => ({
+    records: samples(new SeededRandom(`${name} ${FIRST}`))
+      .slice(0, 60)
+      .map(({ key, value }) => ({ key, value })),
+  })
+  await using cluster = await createTestCluster({ nodes: 1, topics: { a: topicOf('a'), b: topicOf('b') } })
+  const draw = new Draw(new SeededRandom(`joins ${FIRST}`))
+  const condition = (): string =>
+    `${draw.pick(['x', 'y'])}.${draw.pick(['offset >= 9', 'offset < 30', "key = 'k1'", "value->>'b' = 'b2'", 'key is null'])}`
+  for (let round = 0; round < 3 * inject('depth'); round++) {
+    const join = `a x ${draw.pick(['', 'left', 'right', 'full'])} join ${draw.pick(['a', 'b', 'b'])} y`
+    const start = `select x.key, x.offset, y.key, y.offset from ${join} on x.value->>'a' = y.value->>'a'`
+    const where = `${condition()} and ${condition()}`
+    const rowsOf = async (clause: string) =>
+      (await runQuery(cluster.client, `${start} where ${clause}`, { decode: new RecordDecoder() })).rows
+        .map(String)
+        .toSorted()
+    // Nothing in parentheses is pushed down.
+    expect(await rowsOf(where), `seed ${FIRST}: ${start} where ${where}`).toEqual(await rowsOf(`(${where})`))
   }
 })

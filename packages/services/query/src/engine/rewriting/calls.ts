@@ -1,6 +1,5 @@
 // Rewrites function calls and casts.
 import { FUNCTIONS } from '../functions.ts'
-import type { ColumnFormat } from '../messages.ts'
 import {
   arithmeticSql,
   asCondition,
@@ -12,9 +11,11 @@ import {
   formatOfChoice,
   hasDecimal,
   isRandom,
+  numericOperand,
   onlyJson,
   sortKeySql,
   type Term,
+  type TermFormat,
   withSqlNull,
 } from './terms.ts'
 
@@ -60,6 +61,13 @@ const KEEPS_TYPE = /^(?:sum|min|max|abs|floor|ceil|ceiling|trunc|mod|coalesce|if
 /** Text that is cut from a decimal, as by `replace(price, '$', '')`, is a decimal too. */
 export const EDITS_TEXT = /^(?:concat|replace|substr|substring|[lr]?trim|upper|lower)$/
 
+/** Returns the arguments of which a call returns one. */
+export function choicesOf({ name, values }: Call): readonly Term[] {
+  if (name === 'iif' || name === 'if') return values.filter((_, at) => at % 2 === 1 || at === values.length - 1)
+  if (/^(?:lag|lead|nullif|\w+_value)$/.test(name)) return values.filter((_, at) => at !== 1)
+  return /^(?:min|max|coalesce|ifnull)$/.test(name) ? values : []
+}
+
 export function givesDecimal({ name, values, rest }: Call): boolean {
   if (name === 'cast')
     return (
@@ -69,20 +77,21 @@ export function givesDecimal({ name, values, rest }: Call): boolean {
   return /^(?:avg|total|round|json_extract)$/.test(name)
 }
 
-export function formatOfCall({ name, values, rest }: Call): ColumnFormat {
+export function formatOfCall(call: Call): TermFormat {
+  const { name, values, rest } = call
   if (IS_EXACT.test(name) || /^(?:round|mod)$/.test(name) || (name === 'cast' && DECIMAL_TYPE.test(rest)))
     return 'number'
   if (WRITES_JSON.test(name) || /^json(?:_patch|_remove)?$/.test(name)) return 'json'
   if (name === 'json_extract' && values.length > 2) return 'json'
-  return KEEPS_TYPE.test(name) ? formatOfChoice(name === 'iif' ? values.slice(1) : values) : 'plain'
+  return formatOfChoice(choicesOf(call))
 }
 
 function castOperand(term: Term, type: string): string {
   if (/text|char|clob/i.test(type)) return asText(term)
   if (/bool/i.test(type)) return `((${asCondition(term)}) != 0)`
-  if (/int/i.test(type)) return `${FUNCTIONS.integer}(${withSqlNull(term)})`
+  if (/int/i.test(type)) return `${FUNCTIONS.integer}(${numericOperand(term)})`
   const [size, scale = '0'] = /\(\s*\d+\s*(?:,\s*(\d+)\s*)?\)/.exec(type) ?? []
-  if (DECIMAL_TYPE.test(type) && size !== undefined) return `${FUNCTIONS.round}(${withSqlNull(term)}, ${scale})`
+  if (DECIMAL_TYPE.test(type) && size !== undefined) return `${FUNCTIONS.round}(${numericOperand(term)}, ${scale})`
   return /blob/i.test(type) ? term.sql : asNumber(term)
 }
 
@@ -101,13 +110,13 @@ export function callSql({ name, position, isDistinct, values, rest, clauses }: C
     `${name}(${isDistinct ? 'distinct ' : ''}${all.join(', ')} ${rest}) ${clauses}`
   const [first, second] = values
   const plain = values.map(({ sql }) => sql)
-  if (name === 'round') return `${FUNCTIONS.round}(${withSqlNull(first as Term)}, ${second?.sql ?? 0})`
+  if (name === 'round') return `${FUNCTIONS.round}(${numericOperand(first as Term)}, ${second?.sql ?? 0})`
   if (IS_EXACT.test(name) && isDistinct) return call([firstSpellingSql({ sql: asNumber(first as Term) }, position, 0)])
-  if (IS_EXACT.test(name)) return call(values.map(withSqlNull))
+  if (IS_EXACT.test(name)) return call(values.map(numericOperand))
   if (READS_NUMBERS.test(name)) return call(values.map(asNumber))
   if (first === undefined || values.some(({ isCollated }) => isCollated === true)) return call(plain)
   if (name === 'min' || name === 'max')
-    return `${FUNCTIONS.unranked}(${call(values.map(({ sql, literal }) => `${FUNCTIONS.ranked}(${literal ?? sql})`))})`
+    return `${FUNCTIONS.unranked}(${call(values.map((term) => `${FUNCTIONS.ranked}(${term.literal ?? withSqlNull(term)})`))})`
   if (name === 'count' && isDistinct) return call([sortKeySql(first)])
   // Map `string` to `text`, because SQLite treats an unknown type as numeric.
   if (name === 'cast' && /\bstring\b/i.test(rest)) return `cast(${asText(first)} as text)`

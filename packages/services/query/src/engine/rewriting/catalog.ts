@@ -1,4 +1,5 @@
-import { type Form, JSON_EACH_COLUMNS, type TableColumn, TOPIC_COLUMNS, UNKNOWN_COLUMNS } from './column-types.ts'
+import type { Findings } from '../messages.ts'
+import { type Form, JSON_EACH_COLUMNS, type TableColumn, topicColumns, UNKNOWN_COLUMNS } from './column-types.ts'
 import { asJsonElement, asText, firstSpellingSql, quoteIdentifier, type Term } from './terms.ts'
 
 /** What a name or subquery in a `from` clause stands for. A query is identified by its position in the statement. */
@@ -36,10 +37,13 @@ export class Catalog {
   /** The queries with `union`, `intersect` or `except`, by where they begin. */
   readonly sets = new Set<number>()
   private readonly topics: readonly string[]
+  private readonly hexParts: ReadonlyMap<string, ReadonlySet<string>>
+  private checkedTopics: readonly string[] = []
   private usedExtras: ReadonlySet<string> = new Set()
   private state = ''
 
-  constructor(topics: readonly string[]) {
+  constructor(topics: readonly string[], hexParts: Findings['hexParts'] = new Map()) {
+    this.hexParts = hexParts
     this.topics = topics
   }
 
@@ -53,7 +57,14 @@ export class Catalog {
 
   columnsOf(table: Table): readonly TableColumn[] {
     if (typeof table === 'string') return table === 'json_each' ? JSON_EACH_COLUMNS : UNKNOWN_COLUMNS
-    return 'topic' in table ? TOPIC_COLUMNS : (this.queries.get(table.query) ?? UNKNOWN_COLUMNS)
+    if ('query' in table) return this.queries.get(table.query) ?? UNKNOWN_COLUMNS
+    const { topic } = table
+    return topicColumns((column) => ({
+      column,
+      topics: [topic],
+      isHex: this.hexParts.get(topic)?.has(column) === true,
+      isChecked: this.checkedTopics.includes(topic),
+    }))
   }
 
   /** Returns the extra columns of a table that the statement uses. */
@@ -76,11 +87,14 @@ export class Catalog {
   }
 
   /** Ends a pass that has written `sql`, and returns whether it has changed the catalog. */
-  endPass(sql: string): boolean {
+  endPass(sql: string, checkedTopics: readonly string[]): boolean {
     const before = this.state
+    this.checkedTopics = checkedTopics
     this.usedExtras = new Set(sql.match(/(?<=\.)"(?:text|json) \d+\.\d+"/g))
     const { queries, sources, commonTables, sets, usedExtras } = this
-    this.state = JSON.stringify([queries, sources, commonTables, sets, usedExtras].map((all) => [...all]))
+    this.state = JSON.stringify(
+      [queries, sources, commonTables, sets, usedExtras, checkedTopics].map((all) => [...all]),
+    )
     return this.state !== before
   }
 }

@@ -1,13 +1,13 @@
-import { type Column, COLUMNS, type ColumnFormat } from '../messages.ts'
-import { type HoldsJson, typeOf, typeOfChoice } from './json-operands.ts'
-import { formatOfChoice, hasDecimal, isRandom, type Term } from './terms.ts'
+import { type Column, COLUMNS } from '../messages.ts'
+import { type HoldsJson, type Origin, typeOf, typeOfChoice } from './json-operands.ts'
+import { formatOfChoice, hasDecimal, isRandom, type Term, type TermFormat } from './terms.ts'
 
 /** What a column passes on from the expression that defines it. */
 export interface ColumnType {
   readonly holdsJson: HoldsJson
   readonly isDecimal: boolean
-  readonly format: ColumnFormat
-  readonly origin?: Column | undefined
+  readonly format: TermFormat
+  readonly origin?: Origin | undefined
 }
 
 /**
@@ -43,14 +43,28 @@ export interface Output {
 const PLAIN: ColumnType = { holdsJson: 'never', isDecimal: false, format: 'plain' }
 const JSON_TEXT: ColumnType = { ...PLAIN, isDecimal: true, format: 'json' }
 
-export const TOPIC_COLUMNS: readonly TableColumn[] = COLUMNS.map((name) => ({
-  name,
-  type: { ...(/^(?:key|value|headers)$/.test(name) ? JSON_TEXT : PLAIN), origin: name },
-}))
+export function topicColumns(originOf: (column: Column) => Origin): readonly TableColumn[] {
+  return COLUMNS.map((name) => ({
+    name,
+    type: { ...(/^(?:key|value|headers)$/.test(name) ? JSON_TEXT : PLAIN), origin: originOf(name) },
+  }))
+}
+
+/** The columns that are assumed for a name whose table is not known. */
+export const TOPIC_COLUMNS = topicColumns((column) => ({ column, topics: [], isHex: false, isChecked: false }))
+
+/** Returns the forms of the column `value` of `json_each`, which its column `type` determines. */
+export function elementForms(prefix: string): Pick<Term, Form> {
+  const [type, value] = [`${prefix}"type"`, `${prefix}"value"`]
+  return {
+    text: `iif(${type} in ('true', 'false'), ${type}, ${value})`,
+    json: `iif(${type} in ('array', 'object'), json(${value}), ${value})`,
+  }
+}
 
 export const JSON_EACH_COLUMNS: readonly TableColumn[] = [
   { name: 'key', type: PLAIN },
-  { name: 'value', type: JSON_TEXT },
+  { name: 'value', type: { ...JSON_TEXT, format: 'mixed' } },
   { name: 'type', type: PLAIN },
   { name: 'atom', type: { ...PLAIN, isDecimal: true } },
   ...['id', 'parent', 'fullkey', 'path'].map((name) => ({ name, type: PLAIN })),
@@ -67,14 +81,32 @@ export function columnTypeOf(term: Term): ColumnType {
 export function commonColumnType(terms: readonly Term[]): ColumnType {
   const [first, second] = terms
   if (first !== undefined && second === undefined) return columnTypeOf(first)
-  const origin = terms.find((term) => term.origin !== undefined)?.origin
+  const origin = commonOrigin(terms)
   return { holdsJson: typeOfChoice(terms), isDecimal: hasDecimal(terms), format: formatOfChoice(terms), origin }
+}
+
+/** Returns the origin of a value that is one of these. */
+export function commonOrigin(terms: readonly Term[]): Origin | undefined {
+  const origins = terms.flatMap(({ origin }) => origin ?? [])
+  const [first] = origins
+  return (
+    first && {
+      column: first.column,
+      topics: [...new Set(origins.flatMap(({ column, topics }) => (column === first.column ? topics : [])))],
+      isHex: origins.some(({ isHex }) => isHex),
+      isChecked: origins.every(({ isChecked }) => isChecked),
+    }
+  )
 }
 
 /** Returns the forms in which one of these terms differs from its SQL value. */
 export function formsOf(terms: readonly Term[]): readonly Form[] {
   if (terms.some(isRandom)) return []
-  return FORMS.filter((form) => terms.some((term) => term[form] !== undefined || (form === 'json' && term.isJson)))
+  return FORMS.filter((form) =>
+    terms.some(
+      (term) => term[form] !== undefined || (form === 'json' && (term.isJson === true || term.format === 'mixed')),
+    ),
+  )
 }
 
 /** Returns the columns of a query from the select lists that `union` and similar operators combine. */

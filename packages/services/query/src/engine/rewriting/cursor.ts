@@ -54,7 +54,8 @@ export class Cursor {
   }
 
   expect(word: string): void {
-    if (!this.accept(word)) throw new Error(`The syntax at character ${this.next.at + 1} is not supported: "${word}" is expected.`)
+    if (!this.accept(word))
+      throw new Error(`The syntax at character ${this.next.at + 1} is not supported: "${word}" is expected.`)
   }
 
   /** Reads a comma-separated list. */

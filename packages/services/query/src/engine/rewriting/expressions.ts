@@ -4,8 +4,8 @@ import { type ArithmeticOperator, isArithmetic } from '../arithmetic.ts'
 import { FUNCTIONS } from '../functions.ts'
 import type { ShownNames } from '../messages.ts'
 import { tokenize } from '../../tokens.ts'
-import { callSql, EDITS_TEXT, formatOfCall, givesDecimal, READS_JSON, selectorCallSql } from './calls.ts'
-import { columnTypeOf } from './column-types.ts'
+import { callSql, choicesOf, EDITS_TEXT, formatOfCall, givesDecimal, READS_JSON, selectorCallSql } from './calls.ts'
+import { columnTypeOf, commonOrigin } from './column-types.ts'
 import type { Cursor } from './cursor.ts'
 import type { Grouping } from './grouping.ts'
 import { typeOf, typeOfCall, typeOfChoice } from './json-operands.ts'
@@ -185,7 +185,7 @@ export class ExpressionRewriter {
     const { scope, lookups, records } = this.context
     const [a, b] = [left.term, right.term]
     // The columns of `using` were not read as expressions.
-    for (const term of [a, b]) if (term.origin !== 'error') records.addColumn(term)
+    for (const term of [a, b]) if (term.origin?.column !== 'error') records.addColumn(term)
     // Treat `x = null` as `x is null`, as topic search filters do. In standard SQL, `x = null` is never true, which is
     // not what users intend.
     if (/^null$/i.test(b.sql)) return `((${a.sql}) is ${sign === '!=' ? 'not ' : ''}null)`
@@ -273,6 +273,7 @@ export class ExpressionRewriter {
       format: formatOfChoice(results),
       isJson: givesJson(results),
       holdsJson: typeOfChoice(results),
+      origin: commonOrigin(results),
     }
   }
 
@@ -341,7 +342,12 @@ export class ExpressionRewriter {
     const window = this.callClause('over') || (cursor.accept('over') ? ` over ${cursor.take()}` : '')
     const call = { name, position, isDistinct, values, rest, clauses: filter + window }
     if (window === '') context.grouping.addCall(call, start)
-    const type = { isDecimal: givesDecimal(call), holdsJson: typeOfCall(name, values), format: formatOfCall(call) }
+    const type = {
+      isDecimal: givesDecimal(call),
+      holdsJson: typeOfCall(name, values),
+      format: formatOfCall(call),
+      origin: commonOrigin(choicesOf(call)),
+    }
     context.constructs.add(constructName(call))
     if (READS_JSON.test(name)) context.records.addFields(values[0] as Term)
     if (name === 'json_valid') context.records.addValidation(values[0] as Term)

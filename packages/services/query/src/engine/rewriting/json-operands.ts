@@ -1,18 +1,30 @@
 // `->` gives JSON, in which a string keeps its quotes, so it never equals the same text. A JSON number compares as
 // users expect. Only the records show which of the two a field is, so JSON that meets another type is checked while the
-// statement runs.
+// statement runs. So is a value that meets binary data, whose hex text such as 0010 would pass for a decimal number.
 import { FUNCTIONS } from '../functions.ts'
+import type { Column } from '../messages.ts'
+
+/** The column of one or more topics that a value comes from unchanged. */
+export interface Origin {
+  readonly column: Column
+  readonly topics: readonly string[]
+  /** Whether some of its values are binary. */
+  readonly isHex: boolean
+  /** Whether the statement deals with the undecodable records of these topics itself. */
+  readonly isChecked: boolean
+}
 
 /** What is known about the type of an operand. */
 export interface Operand {
   readonly sql: string
   /** The term's SQL, if it is a literal. A number that SQLite would round is quoted as text. */
-  readonly literal?: string
+  readonly literal?: string | undefined
   /** Whether the value is JSON, also after it has passed through functions and subqueries. Default: never. */
   readonly holdsJson?: HoldsJson
+  readonly origin?: Origin | undefined
   readonly parts?: readonly Operand[]
   /** The type of each column, if the term is a subquery. The last one also stands for any further columns. */
-  readonly columns?: readonly HoldsJson[]
+  readonly columns?: readonly Omit<Operand, 'sql'>[]
 }
 
 export type HoldsJson = 'always' | 'sometimes' | 'never'
@@ -28,10 +40,16 @@ export function commonType(types: readonly HoldsJson[]): HoldsJson {
   return new Set(types).size > 1 ? 'sometimes' : (types[0] ?? 'never')
 }
 
-/** Returns the type of a value, or of one element of a row or subquery. */
-export function typeOf({ holdsJson = 'never', parts, columns }: Operand, at = 0): HoldsJson {
+/** Returns a value, or one element of a row or subquery. */
+export function elementOf(operand: Operand, at: number): Operand {
+  const { parts, columns } = operand
   const part = parts?.[at]
-  return part === undefined ? (columns?.[at] ?? columns?.at(-1) ?? holdsJson) : typeOf(part)
+  if (part !== undefined) return elementOf(part, 0)
+  return columns === undefined ? operand : { sql: '', ...(columns[at] ?? columns.at(-1)) }
+}
+
+export function typeOf(operand: Operand, at = 0): HoldsJson {
+  return elementOf(operand, at).holdsJson ?? 'never'
 }
 
 /** Returns the type of an expression that gives one of these values. */
@@ -54,12 +72,19 @@ export function meetsOtherType(term: Operand, other: Operand, at = 0): boolean {
   return typeOf(term, at) !== 'never' && typeOf(other, at) !== 'always' && !JSON_LITERAL.test(literal)
 }
 
-/** Returns the SQL of a value or subquery, with a check around each JSON value that meets another type in `other`. */
+/** Whether `term` can be a number while the operand that it is compared with is binary. */
+function meetsHex(term: Operand, other: Operand, at: number): boolean {
+  return elementOf(other, at).origin?.isHex === true && elementOf(term, at).literal?.startsWith("'") !== true
+}
+
+/** Returns the SQL of a value or subquery, with a check around each value that may meet another type in `other`. */
 export function checkedSql(term: Operand, other: Operand): string {
   const names = Array.from((other.parts ?? [other]).keys(), (at) => `v${at}`)
-  if (!names.some((_, at) => meetsOtherType(term, other, at))) return term.sql
-  const check = (sql: string, at: number): string =>
-    meetsOtherType(term, other, at) ? `${FUNCTIONS.jsonOperand}(${sql})` : sql
+  if (!names.some((_, at) => meetsOtherType(term, other, at) || meetsHex(term, other, at))) return term.sql
+  const check = (sql: string, at: number): string => {
+    if (meetsOtherType(term, other, at)) return `${FUNCTIONS.jsonOperand}(${sql})`
+    return meetsHex(term, other, at) ? `${FUNCTIONS.besideHex}(${sql})` : sql
+  }
   if (term.columns === undefined) return check(term.sql, 0)
   return `(with "the operand"(${names.join()}) as (select * from ${term.sql}) select ${names.map(check).join()} from "the operand")`
 }

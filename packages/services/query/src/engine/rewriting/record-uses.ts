@@ -1,34 +1,38 @@
-import type { Uses } from '../messages.ts'
+import type { Column, Uses } from '../messages.ts'
+import type { Origin } from './json-operands.ts'
 import type { Term } from './terms.ts'
 
 const PARTS = ['key', 'value'] as const
 
 /** Collects how a statement uses the columns of topics, under whatever names they have there. */
 export class RecordUses {
-  private readonly read = new Set<Term['origin']>()
-  private readonly withFields = new Set<Term['origin']>()
-  private readonly validated = new Set<Term['origin']>()
+  private readonly read: Origin[] = []
+  private readonly validated: Origin[] = []
+  private readonly withFields = new Set<Column>()
 
-  get uses(): Uses {
+  get uses(): Omit<Uses, 'matchesTables'> {
     const { read, validated } = this
+    const topicsOf = (all: readonly Origin[], wanted: Column): ReadonlySet<string> =>
+      new Set(all.flatMap(({ column, topics }) => (column === wanted ? topics : [])))
+    const withValidKeys = topicsOf(validated, 'key').difference(topicsOf(read, 'value'))
     return {
       fieldsOf: new Set(PARTS.filter((part) => this.withFields.has(part))),
-      named: PARTS.filter((part) => read.has(part)),
-      checksRecords: read.has('error') || validated.has(read.has('value') ? 'value' : 'key'),
+      named: PARTS.filter((part) => read.some(({ column }) => column === part)),
+      checkedTopics: [...topicsOf(read, 'error').union(topicsOf(validated, 'value')).union(withValidKeys)],
     }
   }
 
   addColumn({ origin }: Term): void {
-    this.read.add(origin)
+    if (origin !== undefined) this.read.push(origin)
   }
 
   /** Records a lookup of fields. JSON that an expression computes may come from the value. */
   addFields({ origin, literal, isJson }: Term): void {
-    if (literal === undefined && isJson !== true) this.withFields.add(origin ?? 'value')
+    if (literal === undefined && isJson !== true) this.withFields.add(origin?.column ?? 'value')
   }
 
   /** Records an argument of `json_valid`. */
   addValidation({ origin }: Term): void {
-    this.validated.add(origin)
+    if (origin !== undefined) this.validated.push(origin)
   }
 }

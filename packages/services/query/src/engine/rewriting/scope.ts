@@ -1,5 +1,13 @@
 import { type Catalog, extraName, type Source } from './catalog.ts'
-import { type ColumnName, columnTypeOf, commonColumnType, formsOf, type Output, TOPIC_COLUMNS } from './column-types.ts'
+import {
+  type ColumnName,
+  columnTypeOf,
+  commonColumnType,
+  elementForms,
+  formsOf,
+  type Output,
+  TOPIC_COLUMNS,
+} from './column-types.ts'
 import { asJsonElement, asText, quoteIdentifier, type Term } from './terms.ts'
 
 /** An operand of an equality. */
@@ -43,6 +51,19 @@ export class Scope {
 
   get sources(): readonly Source[] {
     return this.catalog.sources.get(this.position) ?? []
+  }
+
+  /** Whether the rows of one of its tables meet those of another, or those of a surrounding `select`. */
+  get matchesTables(): boolean {
+    return this.ownTables > 0 && this.tables > 1
+  }
+
+  private get ownTables(): number {
+    return this.sources.filter(({ table }) => table !== 'json_each').length
+  }
+
+  private get tables(): number {
+    return this.ownTables + (this.parent?.tables ?? 0)
   }
 
   /** Reads a `where` or `on` clause. */
@@ -123,6 +144,7 @@ function sourceColumns({ position, alias, table }: Source, catalog: Catalog): re
     const term = {
       sql: prefix + (name === null ? '*' : quoteIdentifier(name)),
       ...type,
+      ...(table === 'json_each' && name === 'value' && elementForms(prefix)),
       ...(forms.includes('text') && { text: prefix + extraName(table, at, 'text') }),
       ...(forms.includes('json') && { json: `json(${prefix}${extraName(table, at, 'json')})` }),
     }

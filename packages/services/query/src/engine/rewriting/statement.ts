@@ -2,8 +2,8 @@
 // compare, sort and group through the functions in `functions.ts`. The rest of the statement and the stored values are
 // unchanged.
 import { FUNCTIONS } from '../functions.ts'
-import { type ColumnFormat, COLUMNS, type ShownNames, type Uses } from '../messages.ts'
-import { Catalog } from './catalog.ts'
+import { type ColumnFormat, COLUMNS, type Findings, type ShownNames, type Uses } from '../messages.ts'
+import { Catalog, extraName } from './catalog.ts'
 import { combineOutputs, type Output, type TableColumn } from './column-types.ts'
 import { Cursor } from './cursor.ts'
 import { ExpressionRewriter, type StatementContext } from './expressions.ts'
@@ -13,10 +13,19 @@ import { findLookups, type Lookup } from './lookups.ts'
 import { RecordUses } from './record-uses.ts'
 import { Scope } from './scope.ts'
 import { type StoredQuery, type TableContext, TableRewriter } from './tables.ts'
-import { asCondition, firstSpellingSql, isRandom, quoteIdentifier, RefusedExpression, sortKeySql, type Term } from './terms.ts'
+import {
+  asCondition,
+  firstSpellingSql,
+  isRandom,
+  quoteIdentifier,
+  RefusedExpression,
+  sortKeySql,
+  type Term,
+} from './terms.ts'
 
-export interface RewriteOptions {
-  readonly names?: ShownNames
+export interface RewriteOptions extends Partial<Findings> {
+  /** Whether a column that is JSON in some rows and text in others also gets an extra column with its JSON form. */
+  readonly withJsonForms?: boolean
   /** The topics that the statement reads. */
   readonly topics?: readonly string[]
   /** The lookups that the statement is to use, from an earlier result for the same statement. */
@@ -34,7 +43,12 @@ export interface RewriteResult {
   readonly uses: Uses
   /** Returns the format of the result's column with this name. */
   formatOf(column: string): ColumnFormat
+  /** The names of the extra columns of `withJsonForms`, by the place of the column whose JSON form they hold. */
+  readonly jsonForms: ReadonlyMap<number, string>
 }
+
+/** The position of the whole statement as a table. No subquery can begin there. */
+const RESULT = 0
 
 /** Limits the passes. Each level of nested subqueries takes up to two. */
 const MAX_PASSES = 200
@@ -44,11 +58,13 @@ const MAX_PASSES = 200
  * rewriter cannot parse it.
  */
 export function rewriteStatement(sql: string, options: RewriteOptions = {}): RewriteResult {
-  const catalog = new Catalog(options.topics ?? [])
+  const catalog = new Catalog(options.topics ?? [], options.hexParts)
   for (let pass = 1; pass <= MAX_PASSES; pass++) {
     const rewriter = new StatementRewriter(sql, catalog, options)
-    const result = rewriter.rewrite()
-    if (catalog.endPass([result, ...result.stored].map((part) => part.sql).join())) continue
+    const result = rewriter.rewrite(options.withJsonForms === true)
+    const parts = [result, ...result.stored].map((part) => part.sql)
+    const forms = Array.from(result.jsonForms.keys(), (at) => `.${extraName({ query: RESULT }, at, 'json')}`)
+    if (catalog.endPass([...parts, ...forms].join(), result.uses.checkedTopics)) continue
     if (rewriter.unknownKey === null) return result
     throw new RefusedExpression(`It is not known which column "by ${rewriter.unknownKey}" means. Write its name.`)
   }
@@ -93,6 +109,8 @@ class StatementRewriter implements StatementContext, TableContext {
   /** A term of `order by` or `group by` that could not be resolved. A later pass may know more columns. */
   unknownKey: string | null = null
   private readonly scopes: Scope[] = []
+  /** Whether the statement has `intersect`, `except`, or a table after `in`. */
+  private hasSetLookup = false
   private readonly cursor: Cursor
   private readonly expressions: ExpressionRewriter
   private readonly tables: TableRewriter
@@ -107,18 +125,25 @@ class StatementRewriter implements StatementContext, TableContext {
     this.tables = new TableRewriter(this.cursor, this.expressions, this)
   }
 
-  rewrite(): RewriteResult {
-    const query = this.newQuery()
-    const sql = this.clauses(query)
-    const columns = combineOutputs(query.outputs)
+  rewrite(withJsonForms: boolean): RewriteResult {
+    const { sql, columns } = this.table(RESULT)
+    this.catalog.queries.set(RESULT, columns)
+    const mixed = columns.flatMap(({ type, forms = [] }, at) =>
+      withJsonForms && type.format === 'mixed' && forms.includes('json') ? at : [],
+    )
+    const formats = columns.map(({ type: { format } }, at) =>
+      format === 'mixed' ? (mixed.includes(at) ? 'json' : 'plain') : format,
+    )
+    const matchesTables = this.hasSetLookup || this.scopes.some((scope) => scope.matchesTables)
     return {
       sql,
       constructs: this.constructs,
       lookups: this.scopes.flatMap(findLookups),
       stored: this.tables.storedQueries,
-      uses: this.records.uses,
+      uses: { ...this.records.uses, matchesTables },
+      jsonForms: new Map(mixed.map((at) => [at, extraName({ query: RESULT }, at, 'json').slice(1, -1)])),
       formatOf: (column) =>
-        columns.find(({ name }) => name?.toLowerCase() === column.toLowerCase())?.type.format ?? 'plain',
+        formats[columns.findIndex(({ name }) => name?.toLowerCase() === column.toLowerCase())] ?? 'plain',
     }
   }
 
@@ -145,11 +170,12 @@ class StatementRewriter implements StatementContext, TableContext {
     if (use === 'value' && (query.isCompound || !query.givesOneRow) && !/ limit 1(?: offset .*)?$/i.test(sql))
       this.constructs.add('a subquery that may give several rows (only the first one is used)')
     const types = combineOutputs(query.outputs).map(({ type }) => type)
-    const { isDecimal = false, format = 'plain' } = types[0] ?? {}
-    return { sql: `(${sql})`, columns: types.map(({ holdsJson }) => holdsJson), isDecimal, format }
+    const { isDecimal = false, format = 'plain', origin } = types[0] ?? {}
+    return { sql: `(${sql})`, columns: types, isDecimal, format, origin }
   }
 
   tableList(): Term {
+    this.hasSetLookup = true
     return this.tables.readList()
   }
 
@@ -213,6 +239,7 @@ class StatementRewriter implements StatementContext, TableContext {
       return `partition by ${cursor.list(() => sortKeySql(expressions.read())).join()}`
     if (/^(?:union|intersect|except)$/.test(word)) {
       query.isCompound = true
+      this.hasSetLookup ||= word !== 'union'
       if (cursor.word(1) !== 'all') this.catalog.sets.add(query.start)
     }
     if (!cursor.accept('(')) return cursor.take()
@@ -298,7 +325,7 @@ class StatementRewriter implements StatementContext, TableContext {
     if (hasDistance(cursor)) return `${before} ${by(terms.map(({ term }) => `${FUNCTIONS.frameKey}(${term.sql})`))}`
     if (!query.isCompound) return `${before} ${by(terms.map(({ term }) => this.orderKey(term, query)))}`
     // Leave alone what may be a recursive table, because its `order by` also controls the recursion.
-    const mayRecurse = query.position !== null && this.constructs.has('recursive')
+    const mayRecurse = query.position !== null && query.position !== RESULT && this.constructs.has('recursive')
     if (mayRecurse || terms.some(({ term }) => term.isCollated === true)) return `${before} ${by([])}`
     // A compound query can be sorted only by plain result columns, so wrap it in a subquery to apply sort keys.
     const keys = terms.map(({ term }) => {
@@ -323,7 +350,9 @@ class StatementRewriter implements StatementContext, TableContext {
 
   private readGroupKey(query: Query): string {
     const term = this.expressions.read()
-    const item = /^\d+$/.test(term.sql) ? outputAt(query.outputs.at(-1), term.sql) : this.aliasedItem(term.column, query)
+    const item = /^\d+$/.test(term.sql)
+      ? outputAt(query.outputs.at(-1), term.sql)
+      : this.aliasedItem(term.column, query)
     for (const key of [term, item?.term ?? term]) this.grouping.addKey(key)
     return this.groupKey(term, query)
   }

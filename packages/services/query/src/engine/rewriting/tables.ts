@@ -126,7 +126,7 @@ export class TableRewriter {
     const { sql, table } = this.table('first')
     const columns = this.context.catalog.columnsOf(table)
     const names = columns.map(({ name }) => (name === null ? '*' : quoteIdentifier(name)))
-    return { sql: `(select ${names.join()} from ${sql})`, columns: columns.map(({ type }) => type.holdsJson) }
+    return { sql: `(select ${names.join()} from ${sql})`, columns: columns.map(({ type }) => type) }
   }
 
   /** Reads what follows the keyword `from`. */
@@ -188,7 +188,8 @@ export class TableRewriter {
       cursor.expect(')')
       const alias = this.alias()
       if (alias === null) return `(${sql})`
-      if (sources.length > 1) throw new RefusedExpression('A join in parentheses cannot have an alias. Write (select … from …) instead.')
+      if (sources.length > 1)
+        throw new RefusedExpression('A join in parentheses cannot have an alias. Write (select … from …) instead.')
       sources[0] = { ...(sources.at(0) as Source), alias: alias.toLowerCase() }
       return `(${sql}) as ${quoteIdentifier(alias)}`
     }

@@ -3,8 +3,8 @@
 import type { Operator } from '../../comparing/comparison.ts'
 import type { ArithmeticOperator } from '../arithmetic.ts'
 import { FUNCTIONS } from '../functions.ts'
-import type { Column, ColumnFormat } from '../messages.ts'
-import { checkedSql, type Operand, typeOf } from './json-operands.ts'
+import type { ColumnFormat } from '../messages.ts'
+import { checkedSql, elementOf, type Operand, typeOf } from './json-operands.ts'
 
 /** A rewritten SQL expression, and what is known about it. */
 export interface Term extends Operand {
@@ -14,8 +14,6 @@ export interface Term extends Operand {
   readonly declaredName?: string
   /** Whether the bare column is written with the name of its table. */
   readonly isQualified?: boolean
-  /** The column of a topic that the term passes on unchanged. */
-  readonly origin?: Column | undefined
   /** The elements, if the term is a row such as `(a, b)`. */
   readonly parts?: readonly Term[]
   /** Whether the term has an explicit collation, which overrides our comparison rules. */
@@ -33,7 +31,7 @@ export interface Term extends Operand {
    * because JSON and SQLite store a whole decimal as an integer.
    */
   readonly isDecimal?: boolean
-  readonly format?: ColumnFormat
+  readonly format?: TermFormat
   /** The SQL that yields this term as an element of JSON, if SQLite's own conversion could change its digits. */
   readonly json?: string
   /** Whether the term always evaluates to 1, 0 or null. */
@@ -44,6 +42,9 @@ export interface Term extends Operand {
    */
   readonly text?: string
 }
+
+/** `mixed` is JSON in some rows and text in others, so that only the term's `json` form tells [1] from "[1]". */
+export type TermFormat = ColumnFormat | 'mixed'
 
 /** Thrown to reject an expression that SQLite would evaluate differently from PostgreSQL. */
 export class RefusedExpression extends Error {}
@@ -101,16 +102,15 @@ function checkComparable({ isJson }: Term, other: Term): void {
 /** Prepares an operand for a comparison with `other`. */
 export function operandFor(term: Term, other: Term): Term {
   checkComparable(term, other)
-  const parts = term.parts?.map((part, at) =>
-    operandFor(part, other.parts?.[at] ?? { sql: '', holdsJson: typeOf(other, at) }),
-  )
+  const parts = term.parts?.map((part, at) => operandFor(part, other.parts?.[at] ?? elementOf(other, at)))
   if (parts !== undefined) return { sql: `(${parts.map(({ sql }) => sql).join(', ')})`, parts }
-  return { ...term, sql: checkedSql(term, other) }
+  const sql = checkedSql(term, other)
+  return sql === term.sql ? term : { ...term, sql, literal: undefined }
 }
 
 /** Returns the SQL for one side of `like` or `glob`. */
 export function patternOperand(term: Term, other: Term): string {
-  return checkedSql({ sql: asText(term), holdsJson: typeOf(term) }, other)
+  return checkedSql({ sql: asText(term), holdsJson: typeOf(term) }, { ...other, origin: undefined })
 }
 
 export function comparisonSql(left: Term, operator: Operator, right: Term): string {
@@ -137,13 +137,19 @@ export function withSqlNull({ sql, isJson }: Term): string {
   return isJson === true ? `nullif(${sql}, 'null')` : sql
 }
 
+/** Returns the SQL for an operand of arithmetic. */
+export function numericOperand(term: Term): string {
+  return term.origin?.isHex === true ? `${FUNCTIONS.besideHex}(${term.sql} + 0)` : withSqlNull(term)
+}
+
 export function hasDecimal(terms: readonly Term[]): boolean {
   return terms.some(({ isDecimal }) => isDecimal === true)
 }
 
 export function arithmeticSql(a: Term, operator: ArithmeticOperator, b: Term): string {
-  if (operator === '/' && hasDecimal([a, b])) return `${FUNCTIONS.divideDecimals}(${withSqlNull(a)}, ${withSqlNull(b)})`
-  return `${FUNCTIONS.calculate}(${withSqlNull(a)}, '${operator}', ${withSqlNull(b)})`
+  const [left, right] = [numericOperand(a), numericOperand(b)]
+  if (operator === '/' && hasDecimal([a, b])) return `${FUNCTIONS.divideDecimals}(${left}, ${right})`
+  return `${FUNCTIONS.calculate}(${left}, '${operator}', ${right})`
 }
 
 /**
@@ -160,7 +166,7 @@ export function concatSql(a: Term, b: Term): string {
 }
 
 export function asNumber(term: Term): string {
-  return `${FUNCTIONS.number}(${withSqlNull(term)})`
+  return `${FUNCTIONS.number}(${numericOperand(term)})`
 }
 
 /**
@@ -210,11 +216,14 @@ export function fieldTerm(value: string, json: string): Term {
 }
 
 /** Returns the format of an expression that gives one of these values. */
-export function formatOfChoice(values: readonly Term[]): ColumnFormat {
+export function formatOfChoice(values: readonly Term[]): TermFormat {
+  const computed = new Set(values.flatMap(({ format = 'plain', literal }) => (literal === undefined ? format : [])))
+  if (computed.has('mixed') || computed.has('json'))
+    return computed.size > 1 || computed.has('mixed') ? 'mixed' : 'json'
   const formats = values.flatMap(({ format = 'plain', literal = '' }) =>
     /^(?:null|-?[\d.]+)$/i.test(literal) ? [] : format,
   )
-  return formats.includes('json') ? 'json' : formats.length > 0 && !formats.includes('plain') ? 'number' : 'plain'
+  return formats.length > 0 && !formats.includes('plain') ? 'number' : 'plain'
 }
 
 type KeyOf = (term: Term, at: number) => string
@@ -237,7 +246,7 @@ export function inList(term: Term, list: readonly Term[]): string {
   if (first.columns !== undefined && second === undefined) return inSubquery(term, first)
   if (isRandom(term)) return `((${term.sql}) in (${list.map(({ sql }) => sql).join(', ')}))`
   if (list.length > MAX_COMPARED && list.every(({ literal }) => literal !== undefined))
-    return inQuery(operandFor(term, first), `values ${list.map(({ literal }) => `(${literal})`).join()}`)
+    return inQuery(operandFor(term, first), `values ${list.map((item) => `(${operandFor(item, term).sql})`).join()}`)
   return `(${list.map((item) => comparisonSql(term, '=', item)).join(' or ')})`
 }
 
@@ -266,7 +275,8 @@ function rowInQuery(row: Term, width: number, query: string): string {
   const among = (left: KeyOf, right = left): string =>
     `${rowKeys(row, width, left)} in ${rowKeys({ sql: `(${query})` }, width, right)}`
   if (row.parts?.some(({ isCollated }) => isCollated === true) === true) return `(${among(sortKeySql)})`
-  if (width > MAX_COLUMNS) throw new RefusedExpression(`A row before "in" has more than ${MAX_COLUMNS} columns. Use "exists" instead.`)
+  if (width > MAX_COLUMNS)
+    throw new RefusedExpression(`A row before "in" has more than ${MAX_COLUMNS} columns. Use "exists" instead.`)
   const keys =
     (crossed: number, side: number): KeyOf =>
     (term, at) =>
@@ -284,7 +294,8 @@ const JSON_FORMS = 5
  */
 export function onlyJson({ sql, column, origin }: Term): string {
   if (column === undefined) return sql
-  const otherwise = `${FUNCTIONS.notJson}(${sql}, ${Number(origin === 'key' || origin === 'value')})`
+  const isRecord = origin?.column === 'key' || origin?.column === 'value'
+  const otherwise = isRecord && origin.isChecked ? 'null' : `${FUNCTIONS.notJson}(${sql}, ${Number(isRecord)})`
   return `iif(json_valid(${sql}, ${JSON_FORMS}), ${sql}, ${otherwise})`
 }
 
