@@ -50,7 +50,8 @@ export class QueryJob implements Job {
   }
 
   stop(): void {
-    this.stopping.abort(new MillraceError('REQUEST_REFUSED', 'The query was stopped.', { fix: 'Run it again.' }))
+    const fix = 'Run it again, and keep its page in view until it has finished.'
+    this.stopping.abort(new MillraceError('REQUEST_REFUSED', 'The query was stopped.', { fix }))
   }
 
   private async run(options: QueryJobOptions): Promise<void> {
