@@ -11,18 +11,17 @@ import {
   type EngineResponse,
   type AnyRequest,
   type CheckResult,
+  type Findings,
+  type QueryRow,
   type RequestName,
   type Requests,
-  type ShownNames,
   sizeOfRow,
   type SqlValue,
   type ResultColumns,
-  type Uses,
 } from './messages.ts'
-import { type RewriteResult, rewriteStatement } from './rewriting/statement.ts'
-import { quoteIdentifier, RefusedExpression } from './rewriting/terms.ts'
+import { rewriteStatement } from './rewriting/statement.ts'
+import { quoteIdentifier } from './rewriting/terms.ts'
 import { VERIFIED } from './rewriting/verified.ts'
-import { Spellings } from './spellings.ts'
 import { TopicTables } from './tables.ts'
 
 /** The name of the view that wraps the user's statement. No topic can have this name. */
@@ -85,11 +84,11 @@ class Program {
   private readonly withOwnErrors: WithOwnErrors
   private readonly tables = new TopicTables(this.db)
   private columns: readonly string[] = []
+  private jsonForms: ReadonlyMap<number, string> = new Map()
   private rows: Iterator<Record<string, SqlValue>> | null = null
   private statement: StatementSync | null = null
   private skipUndecodable = false
   private maxRowBytes = MAX_ROW_BYTES
-  private spellings: Spellings | null = null
   private notes: ResultNote[] = []
   /**
    * The kinds of warning that have been reported. The result gets one note per kind rather than just the first warning,
@@ -103,7 +102,8 @@ class Program {
     this.withOwnErrors = addFunctions(this.db, (sentence, kind) => {
       if (kind.endsWith('not-json') && !this.skipUndecodable) throw new NotJson(sentence())
       // Keys and values that are not JSON were already counted while the records were loaded.
-      if (kind !== 'record-not-json' && !this.warnedKinds.has(kind)) this.inexact(sentence())
+      if (kind !== 'record-not-json' && !this.warnedKinds.has(kind))
+        this.notes.push({ kind: 'inexact', message: sentence() })
       this.warnedKinds.add(kind)
     })
   }
@@ -114,7 +114,7 @@ class Program {
 
   private readonly handlers: { readonly [N in RequestName]: (request: Requests[N]['ask']) => Requests[N]['answer'] } = {
     check: ({ sql }) => this.check(sql),
-    uses: ({ sql }) => this.uses(sql),
+    uses: ({ sql }) => rewriteStatement(sql, { topics: this.tables.topics }).uses,
     create: ({ topic }) => {
       this.tables.create(topic)
       return null
@@ -123,13 +123,13 @@ class Program {
       this.tables.insert(request)
       return null
     },
-    run: ({ sql, maxRowBytes = MAX_ROW_BYTES, names = new Map(), skipUndecodable = false }) => {
+    run: ({ sql, maxRowBytes = MAX_ROW_BYTES, findings, skipUndecodable = false }) => {
       this.skipUndecodable = skipUndecodable
       this.maxRowBytes = maxRowBytes
-      return this.run(sql, names)
+      return this.run(sql, findings)
     },
     next: ({ max }) => this.next(max),
-    notes: () => [...this.notes, ...(this.spellings?.notes ?? [])],
+    notes: () => this.notes,
     clear: ({ topic }) => {
       this.tables.clear(topic)
       return null
@@ -157,71 +157,32 @@ class Program {
     }
   }
 
-  private uses(sql: string): Uses {
-    try {
-      return rewriteStatement(sql, { topics: this.tables.topics }).uses
-    } catch (error) {
-      if (error instanceof RefusedExpression) throw error
-      // The statement will run as it is written, and may need any part of a record.
-      return { fieldsOf: new Set(['value']), named: ['key', 'value'], checksRecords: false }
-    }
-  }
-
-  private inexact(message: string): void {
-    this.notes.push({ kind: 'inexact', message })
-  }
-
-  /** Rewrites the statement to apply the rules of `comparing/`. */
-  private rewrite(
-    sql: string,
-    names: ShownNames,
-  ): Pick<RewriteResult, 'sql' | 'formatOf'> & { readonly indexes: readonly string[] } {
-    try {
-      const found = rewriteWithIndexes(sql, { topics: this.tables.topics, names })
-      if (found.stored.length === 0) this.db.prepare(found.sql)
-      for (const key of found.inexactKeys)
-        this.inexact(
-          `"by ${key}" compares times, and numbers that are text, as text. Write select * from (…) around the query, and name the column.`,
-        )
-      const unverified = [...found.constructs].filter((name) => !VERIFIED.has(name))
-      if (unverified.length > 0)
-        this.notes.push({
-          kind: 'unverified',
-          message: `SQLite's rules apply to ${unverified.join(', ')}. They can differ from PostgreSQL's.`,
-        })
-      return found
-    } catch (error) {
-      if (error instanceof RefusedExpression) throw error
-      this.inexact(
-        `This statement compares times, and numbers that are text, as text, and uses SQLite's operators. It could not be rewritten: ${(error as Error).message}.`,
-      )
-      return { sql, indexes: [], formatOf: () => 'plain' }
-    }
-  }
-
   /**
    * Starts the statement and returns its column names. The statement runs as a view, so SQLite makes duplicate column
    * names unique.
    */
-  private run(sql: string, names: ShownNames): ResultColumns {
+  private run(sql: string, findings: Findings | undefined): ResultColumns {
     this.rows?.return?.()
     this.notes = []
     this.warnedKinds.clear()
-    this.spellings = Spellings.of(sql)
     this.db.exec(`drop view if exists ${quoteIdentifier(RESULT)}`)
-    const rewritten = this.rewrite(sql, names)
+    const rewritten = rewriteWithIndexes(sql, { ...findings, topics: this.tables.topics, withJsonForms: true })
+    const unverified = [...rewritten.constructs].filter((name) => !VERIFIED.has(name))
+    const message = `SQLite's rules apply to ${unverified.join(', ')}. They can differ from PostgreSQL's.`
+    if (unverified.length > 0) this.notes.push({ kind: 'unverified', message })
     createIndexes(this.db, rewritten.indexes)
     this.db.prepare(asView(rewritten.sql)).run()
     const columns = this.db.prepare(`pragma table_info(${quoteIdentifier(RESULT)})`).all()
-    this.columns = columns.map(({ name }) => String(name))
+    this.jsonForms = rewritten.jsonForms
+    this.columns = columns.slice(0, columns.length - this.jsonForms.size).map(({ name }) => String(name))
     this.statement = this.db.prepare(`select * from ${quoteIdentifier(RESULT)}`)
     this.statement.setReadBigInts(true)
     this.rows = this.statement.iterate() as Iterator<Record<string, SqlValue>>
     return { columns: this.columns, formats: this.columns.map((name) => rewritten.formatOf(name)) }
   }
 
-  private next(max: number): readonly (readonly SqlValue[])[] {
-    const found: (readonly SqlValue[])[] = []
+  private next(max: number): readonly QueryRow[] {
+    const found: QueryRow[] = []
     let size = 0
     while (found.length < max && size < MAX_RESPONSE_BYTES) {
       const { value, done = false } = this.rows?.next() ?? { value: null, done: true }
@@ -241,8 +202,10 @@ class Program {
         break
       }
       size += bytes
-      this.spellings?.add(values)
-      found.push(values)
+      const textAt: number[] = []
+      for (const [at, name] of this.jsonForms)
+        if (/^\s*[[{]/.test(String(values[at])) && String(row[name]).startsWith('"')) textAt.push(at)
+      found.push(textAt.length === 0 ? values : Object.assign(values, { textAt }))
     }
     return found
   }

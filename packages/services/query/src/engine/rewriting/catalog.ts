@@ -1,5 +1,6 @@
-import { type Form, JSON_EACH_COLUMNS, type TableColumn, TOPIC_COLUMNS, UNKNOWN_COLUMNS } from './column-types.ts'
-import { asJsonElement, asText, quoteIdentifier, type Term } from './terms.ts'
+import type { Findings } from '../messages.ts'
+import { type Form, JSON_EACH_COLUMNS, type TableColumn, topicColumns, UNKNOWN_COLUMNS } from './column-types.ts'
+import { asJsonElement, asText, firstSpellingSql, quoteIdentifier, type Term } from './terms.ts'
 
 /** What a name or subquery in a `from` clause stands for. A query is identified by its position in the statement. */
 export type Table = { readonly topic: string } | { readonly query: number } | 'json_each' | 'unknown'
@@ -33,11 +34,16 @@ export class Catalog {
   readonly sources = new Map<number, readonly Source[]>()
   /** The queries of each `with` clause, by lowercase name. */
   readonly commonTables = new Map<number, Readonly<Record<string, number>>>()
+  /** The queries with `union`, `intersect` or `except`, by where they begin. */
+  readonly sets = new Set<number>()
   private readonly topics: readonly string[]
+  private readonly hexParts: ReadonlyMap<string, ReadonlySet<string>>
+  private checkedTopics: readonly string[] = []
   private usedExtras: ReadonlySet<string> = new Set()
   private state = ''
 
-  constructor(topics: readonly string[]) {
+  constructor(topics: readonly string[], hexParts: Findings['hexParts'] = new Map()) {
+    this.hexParts = hexParts
     this.topics = topics
   }
 
@@ -51,7 +57,14 @@ export class Catalog {
 
   columnsOf(table: Table): readonly TableColumn[] {
     if (typeof table === 'string') return table === 'json_each' ? JSON_EACH_COLUMNS : UNKNOWN_COLUMNS
-    return 'topic' in table ? TOPIC_COLUMNS : (this.queries.get(table.query) ?? UNKNOWN_COLUMNS)
+    if ('query' in table) return this.queries.get(table.query) ?? UNKNOWN_COLUMNS
+    const { topic } = table
+    return topicColumns((column) => ({
+      column,
+      topics: [topic],
+      isHex: this.hexParts.get(topic)?.has(column) === true,
+      isChecked: this.checkedTopics.includes(topic),
+    }))
   }
 
   /** Returns the extra columns of a table that the statement uses. */
@@ -61,19 +74,27 @@ export class Catalog {
       .filter(({ name }) => this.usedExtras.has(name))
   }
 
-  /** Returns the select items of a query's extra columns, given the terms of its other columns. */
-  extraItems(query: number, terms: readonly Term[]): readonly string[] {
-    return this.extrasOf({ query }).map(({ name, at, form }) => {
+  /**
+   * Returns the select items of a query's extra columns, given the terms of its other columns. `set` is the position of
+   * the `distinct` or set operator that compares the rows, which must not differ in their extra columns alone.
+   */
+  extraItems(query: number, terms: readonly Term[], set: number | null = null): readonly string[] {
+    return this.extrasOf({ query }).map(({ name, at, form }, index) => {
       const term = terms[at] ?? { sql: 'null' }
-      return `${form === 'text' ? `cast(${asText(term)} as text)` : `json_quote(${asJsonElement(term)})`} as ${name}`
+      const sql = form === 'text' ? `cast(${asText(term)} as text)` : `json_quote(${asJsonElement(term)})`
+      return `${set === null ? sql : firstSpellingSql(term, set, terms.length + index, sql)} as ${name}`
     })
   }
 
   /** Ends a pass that has written `sql`, and returns whether it has changed the catalog. */
-  endPass(sql: string): boolean {
+  endPass(sql: string, checkedTopics: readonly string[]): boolean {
     const before = this.state
+    this.checkedTopics = checkedTopics
     this.usedExtras = new Set(sql.match(/(?<=\.)"(?:text|json) \d+\.\d+"/g))
-    this.state = JSON.stringify([this.queries, this.sources, this.commonTables, this.usedExtras].map((all) => [...all]))
+    const { queries, sources, commonTables, sets, usedExtras } = this
+    this.state = JSON.stringify(
+      [queries, sources, commonTables, sets, usedExtras, checkedTopics].map((all) => [...all]),
+    )
     return this.state !== before
   }
 }

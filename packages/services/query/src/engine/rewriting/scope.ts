@@ -1,5 +1,13 @@
 import { type Catalog, extraName, type Source } from './catalog.ts'
-import { type ColumnName, columnTypeOf, commonColumnType, formsOf, type Output, TOPIC_COLUMNS } from './column-types.ts'
+import {
+  type ColumnName,
+  columnTypeOf,
+  commonColumnType,
+  elementForms,
+  formsOf,
+  type Output,
+  TOPIC_COLUMNS,
+} from './column-types.ts'
 import { asJsonElement, asText, quoteIdentifier, type Term } from './terms.ts'
 
 /** An operand of an equality. */
@@ -45,6 +53,19 @@ export class Scope {
     return this.catalog.sources.get(this.position) ?? []
   }
 
+  /** Whether the rows of one of its tables meet those of another, or those of a surrounding `select`. */
+  get matchesTables(): boolean {
+    return this.ownTables > 0 && this.tables > 1
+  }
+
+  private get ownTables(): number {
+    return this.sources.filter(({ table }) => table !== 'json_each').length
+  }
+
+  private get tables(): number {
+    return this.ownTables + (this.parent?.tables ?? 0)
+  }
+
   /** Reads a `where` or `on` clause. */
   readCondition<T>(read: () => T): T {
     const wasInCondition = this.isInCondition
@@ -64,7 +85,10 @@ export class Scope {
    */
   resolve(alias: string | null, name: string, sql: string): Side {
     const column = findColumn(joinColumns(this.sources, this.catalog), alias, name)
-    if (column !== undefined) return column.isRenamed === true ? column : { ...column, term: { ...column.term, sql } }
+    if (column !== undefined) {
+      const term = { ...column.term, declaredName: column.name ?? name, ...(column.isRenamed !== true && { sql }) }
+      return { ...column, term }
+    }
     const output = alias === null ? this.outputs.find((own) => own.name?.toLowerCase() === name) : undefined
     if (output !== undefined) {
       const { text, json } = output.term
@@ -120,6 +144,7 @@ function sourceColumns({ position, alias, table }: Source, catalog: Catalog): re
     const term = {
       sql: prefix + (name === null ? '*' : quoteIdentifier(name)),
       ...type,
+      ...(table === 'json_each' && name === 'value' && elementForms(prefix)),
       ...(forms.includes('text') && { text: prefix + extraName(table, at, 'text') }),
       ...(forms.includes('json') && { json: `json(${prefix}${extraName(table, at, 'json')})` }),
     }
