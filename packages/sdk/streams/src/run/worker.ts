@@ -292,10 +292,12 @@ export class Worker implements AsyncDisposable {
     return new Map(topology.parts.filter(({ stores }) => stores.length > 0).flatMap(tasks))
   }
 
-  private fail(thrown: Error): void {
+  /** Stops the worker. The task that has failed, or else any that runs, records the error with its offsets. */
+  private fail(thrown: Error, task = this.runners.values().find(({ running }) => running !== null)): void {
     const { topology, settings } = this.deps
     const error = unwrapDenial(thrown, topology, settings.deadLetterTopic)
     settings.log.error({ error }, 'stopping the worker')
+    if (this.failure === null) task?.reportFailure(error)
     this.failure ??= { error }
     this.group.reportFailure(error, error instanceof StepError ? error.input : null)
     this.queries.close(error)
@@ -386,7 +388,7 @@ export class Worker implements AsyncDisposable {
         watch: this.watch,
         turn: (signal) => this.rollout.awaitTurn(signal).then(() => globals.loaded(signal)),
         global: (store) => globals.store(store),
-        failed: (error) => this.fail(error),
+        failed: (error) => this.fail(error, this.runners.get(name)),
       }),
     )
   }

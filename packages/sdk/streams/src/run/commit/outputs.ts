@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import type { Client, NewOffset, Producer, ProducerRecord, SentRecord, WorkGroup } from '@millrace/client'
+import type { Client, CloseOptions, NewOffset, Producer, ProducerRecord, SentRecord, WorkGroup } from '@millrace/client'
 import { KafkaError, SendAllError, type SendError } from '@millrace/client'
 import { sleep } from '@millrace/client/internal'
 import type { RecordContent } from '../../task/topic-limits.ts'
@@ -27,7 +27,7 @@ export interface Outputs {
   /** Aborts the transaction that a previous owner of the task has left open, and fences that worker. */
   begin(): Promise<void>
   commit(commit: Commit): Promise<readonly SentRecord[]>
-  close(): Promise<void>
+  close(options?: CloseOptions): Promise<void>
 }
 
 /** A record that violates the limits of its topic. */
@@ -123,8 +123,8 @@ export class ExactlyOnce implements Outputs {
     }
   }
 
-  close(): Promise<void> {
-    return this.producer.close()
+  close(options?: CloseOptions): Promise<void> {
+    return this.producer.close(options)
   }
 }
 
@@ -202,7 +202,7 @@ export class AtLeastOnce implements Outputs {
       }
   }
 
-  close(): Promise<void> {
-    return this.producer.close()
+  close(options?: CloseOptions): Promise<void> {
+    return this.producer.close(options)
   }
 }

@@ -1,5 +1,6 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import type { NewOffset } from '@millrace/client'
+import { withoutStopMark } from '@millrace/client/internal'
 import type { KeyFunction } from '../../graph/placement.ts'
 import type { ChannelTimes } from '../../task/event-time.ts'
 
@@ -191,7 +192,10 @@ function deltaDecode([base, channels]: DeltaTimes): ChannelTimes {
 function decodeMetadata({ metadata = '' }: NewOffset): [source: string, times: ChannelTimes | StoredMetadata][] {
   if (metadata === '') return []
   try {
-    const entries = JSON.parse(inflateRawSync(Buffer.from(metadata, 'base64')).toString()) as [string, unknown][]
+    const entries = JSON.parse(inflateRawSync(Buffer.from(withoutStopMark(metadata), 'base64')).toString()) as [
+      string,
+      unknown,
+    ][]
     return entries.map(([name, value]) => {
       if (name !== SHORT) return [name, value as ChannelTimes | StoredMetadata]
       const [source, short] = value as readonly [string, DeltaTimes]

@@ -51,6 +51,8 @@ export interface LoopDeps extends TaskDeps, Pick<InputsDeps, 'watch'> {
   readonly state: State
   readonly outputs: Pick<Outputs, 'commit'>
   readonly progress: Progress
+  /** Whether the task commits once even if its offsets do not change. */
+  readonly mustCommit?: boolean
   /** What the tasks of a worker share for their merged inputs. */
   readonly shared?: { readonly readers: SharedReaders; readonly offsets: GroupOffsets }
   readonly gracePeriods: GracePeriodHistory
@@ -168,7 +170,7 @@ export class TaskLoop implements Disposable {
       adopting: progress.adopting,
     })
     this.inputs = new Inputs(deps, progress.offsets, idleMs / 2)
-    this.committed = positionText(progress.offsets, progress.adopting ?? [])
+    this.committed = deps.mustCommit === true ? '' : positionText(progress.offsets, progress.adopting ?? [])
     this.progress = progress
   }
 

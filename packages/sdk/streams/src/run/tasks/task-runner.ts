@@ -1,11 +1,19 @@
 import { ErrorCode, exponentialBackoff, isRetriable, MillraceError } from '@millrace/base'
-import { BatchError, findAuthorizationError, KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
-import { sleep } from '@millrace/client/internal'
+import {
+  BatchError,
+  findAuthorizationError,
+  KafkaError,
+  type NewOffset,
+  SendAllError,
+  type WorkGroup,
+} from '@millrace/client'
+import { readStopMark, sleep } from '@millrace/client/internal'
 import type { SourceNode } from '../../graph/node.ts'
-import { type SubTopology, taskId } from '../../graph/topology.ts'
+import { readsTopic, type SubTopology, taskId } from '../../graph/topology.ts'
 import type { Members } from '../assignment/members.ts'
 import type { InputWatch } from '../input/input-watch.ts'
-import { AtLeastOnce, type Commit, ExactlyOnce, type Outputs } from '../commit/outputs.ts'
+import { AtLeastOnce, type Batching, type Commit, ExactlyOnce, type Outputs } from '../commit/outputs.ts'
+import { markStop, type OwnOffsets } from '../commit/stop-mark.ts'
 import { OutdatedTask, type Placements } from '../partitions/placements.ts'
 import { awaitClaims, type MergedResumption, resumeMerged } from '../partitions/resume-merged.ts'
 import { readProcessed } from '../input/merged-partitions.ts'
@@ -80,6 +88,9 @@ export class TaskRunner {
   /** The revision of the placements with which the current attempt began. */
   private revision = 0
   private state: State | null = null
+  /** Null until the current attempt has fenced all others who may commit the task's offsets. */
+  private own: OwnOffsets | null = null
+  private failure: Error | null = null
   private readonly deps: RunnerDeps
   private readonly written: WrittenTopics
   private readonly ending = new AbortController()
@@ -95,7 +106,7 @@ export class TaskRunner {
     this.written = new WrittenTopics(deps, writtenBy(subTopology, topology.name, settings), settings.log)
     const id = taskId(subTopology, partition)
     this.status = { id, state: 'starting', recordsToRestore: 0, error: null }
-    this.ended = this.run()
+    this.ended = this.run().then(() => this.leaveStopMark())
   }
 
   get id(): string {
@@ -110,6 +121,11 @@ export class TaskRunner {
   stop(): Promise<void> {
     this.ending.abort()
     return this.ended
+  }
+
+  /** Makes the task record, when it ends, that this error has stopped the worker. */
+  reportFailure(error: Error): void {
+    this.failure = error
   }
 
   /** Stops without a commit, because another worker may already own the task. */
@@ -156,6 +172,20 @@ export class TaskRunner {
       }
   }
 
+  private async leaveStopMark(): Promise<void> {
+    const { failure: error, own } = this
+    if (error === null || own === null || this.dropping.signal.aborted) return
+    // Closing the client ends the worker too, and no producer can be created then.
+    await Promise.try(() => markStop(this.deps, { outputs: this.createOutputs(), own, error })).catch(() => undefined)
+  }
+
+  private createOutputs(batching: Batching = {}): Outputs {
+    const { settings, topology, client } = this.deps
+    return settings.guarantee === 'exactlyOnce'
+      ? new ExactlyOnce(client, topology.name, this.id, batching)
+      : new AtLeastOnce({ ...this.deps, dropped: this.dropping.signal }, batching)
+  }
+
   private async isFatal(error: Error): Promise<boolean> {
     if ((await this.written.learnFrom(error)) || isTransient(error)) return false
     // Before treating the error as fatal, check whether the cluster was restored from a backup. A restore could explain
@@ -165,8 +195,9 @@ export class TaskRunner {
   }
 
   private async attempt(): Promise<void> {
-    const { settings, topology, client, watch } = this.deps
+    const { watch } = this.deps
     const { id } = this.status
+    this.own = null
     this.restarting = new AbortController()
     this.dropping = new AbortController()
     await watch.verify()
@@ -178,10 +209,7 @@ export class TaskRunner {
     // Stop here if the task is ending. Another worker may own it by now, and a new producer would fence that worker.
     this.ending.signal.throwIfAborted()
     const batching = { maxBatchBytes: this.written.maxBatchBytes }
-    const outputs =
-      settings.guarantee === 'exactlyOnce'
-        ? new ExactlyOnce(client, topology.name, id, batching)
-        : new AtLeastOnce({ ...this.deps, dropped: this.dropping.signal }, batching)
+    const outputs = this.createOutputs(batching)
     try {
       // Fence the previous owner first, so that it cannot change the offsets and changelogs that are read next.
       await outputs.begin()
@@ -289,9 +317,12 @@ export class TaskRunner {
     // The task's last owner may have had a newer placement, without which its commit would be misread.
     if (await placements.isOutdated()) throw new OutdatedTask()
     // The offset of an added partition belongs to no task, even if this one has the same number.
-    const ofTasks = committed.filter(
-      (commit) => commit.partition < (placements.of(commit.topic)?.partitions ?? Infinity),
-    )
+    const isOfTask = (commit: NewOffset): boolean =>
+      commit.partition < (placements.of(commit.topic)?.partitions ?? Infinity)
+    const ofTasks = committed.filter(isOfTask)
+    const owns = (commit: NewOffset): boolean =>
+      commit.partition === partition && readsTopic(subTopology, commit.topic) && isOfTask(commit)
+    this.own = { owns, start: [] }
     const known = { ...task, committed: ofTasks, position: state.position, since: history.since, onOutOfRange }
     const facts = await readResumeFacts(client, known)
     if (!isTransactional) checkNoTransaction(task, facts.logs)
@@ -318,6 +349,7 @@ export class TaskRunner {
     })
     const storeStarts = await seedTables({ ...restoreContext, outputs, progress: found, signal })
     const progress = { ...found, startOffsets: startOffsetsById(subTopology, storeStarts) }
+    this.own = { owns, start: offsetsToCommit(subTopology, progress, world.wallMs()) }
     // A task whose last commit is missing must commit its starting offsets before it processes anything, in two cases:
     //
     // - The task has state and runs without transactions. A crash could leave changelog records but no offsets, and the
@@ -349,6 +381,8 @@ export class TaskRunner {
       saveState,
       outputs,
       progress,
+      // No record has to be processed to get past such a failure, so an idle task would keep its mark.
+      mustCommit: committed.some((commit) => owns(commit) && readStopMark(commit.metadata ?? '')?.offsets === null),
       ending,
       dropped,
     })
