@@ -38,6 +38,10 @@ export function addGroup(program: Command): void {
   withCluster(withConfirmation(group.command('delete <groups...>')))
     .description('delete groups that have no active members, and their offsets')
     .action(async (groups, options) => (await import('../commands/groups/group.ts')).deleteGroups(groups, options))
+  withCluster(withConfirmation(group.command('delete-offsets <group>')))
+    .description('delete the offsets of a group in a topic to which none of its members subscribes')
+    .requiredOption('--topic <name>', 'topic whose offsets are deleted')
+    .action(async (name, options) => (await import('../commands/groups/group.ts')).deleteOffsets(name, options))
   withCluster(withConfirmation(group.command('prune <pattern>')))
     .description('delete the idle groups that match a pattern such as "test-*", and their offsets')
     .addOption(

@@ -103,6 +103,26 @@ export async function deleteGroups(names: readonly string[], options: ClusterOpt
   })
 }
 
+/** Makes a group forget a topic that it no longer reads. */
+export async function deleteOffsets(
+  group: string,
+  options: ClusterOptions & ConfirmOptions & { readonly topic: string },
+): Promise<void> {
+  const { topic } = options
+  await withClient(options, async ({ admin }) => {
+    const isShare = (await admin.groups.describe([group]))[0]?.type === 'share'
+    const all = await (isShare ? admin.shareGroups : admin.groups).offsets(group)
+    const offsets = all.filter((offset) => offset.topic === topic).map(({ partition }) => ({ topic, partition }))
+    if (offsets.length === 0)
+      throw new UsageError(`Group ${group} has no offsets in topic ${topic}.`, 'List the groups: millrace group list')
+    const effect = `Group ${group} will lose its offsets in ${topic}. If it reads the topic again, it will repeat or skip records.`
+    if (!(await confirm(options, { question: 'Delete these offsets?', effects: () => [effect] }))) return
+    await (isShare ? admin.shareGroups.deleteOffsets(group, [topic]) : admin.groups.deleteOffsets(group, offsets))
+    if (options.json === true) printJson({ group, topic, partitions: offsets.map(({ partition }) => partition) })
+    else print(`Deleted the offsets of group ${displayName(group)} in topic ${topic}.\n`)
+  })
+}
+
 async function deletionEffects(admin: Admin, groupIds: readonly string[]): Promise<readonly string[]> {
   const groups = await admin.groups.describe(groupIds)
   return Promise.all(
