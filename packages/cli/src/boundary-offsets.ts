@@ -1,5 +1,6 @@
-import { commandText, MillraceError } from '@millrace/base'
+import { MillraceError } from '@millrace/base'
 import type { Client, NewOffset, TopicPartition } from '@millrace/client'
+import { namedCommand } from '@millrace/operations/internal'
 
 /** Returns the start or end offsets of partitions. Throws if a partition does not exist or has no leader. */
 export async function boundaryOffsets(
@@ -17,7 +18,7 @@ export async function boundaryOffsets(
 
 export function unavailableError(topicPartition: TopicPartition): MillraceError {
   return new MillraceError('REQUEST_REFUSED', `There is no ${partitionText(topicPartition)}, or it has no leader.`, {
-    fix: `Check the topic (millrace topic describe ${commandText(topicPartition.topic)}), or name other partitions.`,
+    fix: `Check the topic (${namedCommand('topic describe', topicPartition.topic)}), or name other partitions.`,
   })
 }
 

@@ -1,6 +1,5 @@
 // Builds the text of confirmation prompts: what deleting a topic or its records would lose, and who uses the topic.
 import {
-  commandText,
   durationText,
   estimateRecords,
   isDeliveryTopic,
@@ -12,6 +11,7 @@ import {
   toChunks,
 } from '@millrace/base'
 import type { Admin, Client, RecordDeletion, TopicMetadata } from '@millrace/client'
+import { namedCommand } from '@millrace/operations/internal'
 import { DELETE_PROTECTION, parseBoolean } from '@millrace/settings'
 import { boundaryOffsets } from './boundary-offsets.ts'
 import { orUnknown } from './confirm.ts'
@@ -70,7 +70,7 @@ export async function rejectProtected(admin: Admin, name: string): Promise<void>
   const topic = scheduleTarget(name) ?? name
   if (!(await isProtected(admin, topic))) return
   throw new MillraceError('REQUEST_REFUSED', `Topic ${topic} has ${DELETE_PROTECTION}=true.`, {
-    fix: `If you mean to delete its records, first run: millrace topic alter ${commandText(topic)} --config ${DELETE_PROTECTION}=false`,
+    fix: `If you mean to delete its records, first run: ${namedCommand('topic alter', topic, `--config ${DELETE_PROTECTION}=false`)}`,
   })
 }
 

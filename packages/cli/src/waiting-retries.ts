@@ -9,6 +9,7 @@ import {
   retrySchedules,
   withErrorMessages,
 } from '@millrace/diagnostics'
+import { namedCommand } from '@millrace/operations/internal'
 import { ScheduleReader } from '@millrace/scheduler'
 import { getJson, type HttpEndpoint } from './http-endpoints.ts'
 
@@ -91,6 +92,6 @@ function notChecked(topics: readonly string[]): CheckResult {
     check: 'retries',
     severity: 'warning',
     message: `Not checked: ${pluralize(topics.length, 'retry topic')} that no node reports at its http.listener, and that this user could not read.`,
-    fix: `See why: millrace scheduled list ${topics[0]}`,
+    fix: `See why: ${namedCommand('scheduled list', topics[0] ?? '')}`,
   }
 }

@@ -1,4 +1,5 @@
-import { formatAddress, commandText, pluralize, isLoopback } from '@millrace/base'
+import { formatAddress, pluralize, isLoopback } from '@millrace/base'
+import { namedCommand } from '@millrace/operations/internal'
 import { print, printJson } from '../output.ts'
 import { box } from '../tables.ts'
 import { withProgramName } from '../program-name.ts'
@@ -55,8 +56,8 @@ function formatBanner(ready: ReadyCluster, options: DevOptions): readonly string
     ...(isLoopback(host) ? [] : [`open       on ${host} without authentication: every client has full access`]),
     ...(topics.length <= 1 ? [] : [`topics     ${topics.join(', ')}`]),
     `data       ${dataText(cluster)}`,
-    `produce    ${withProgramName(`millrace produce ${commandText(topic)}${at}`)} --value "hello"`,
-    `consume    ${withProgramName(`millrace consume ${commandText(topic)}${at}`)}`,
+    `produce    ${withProgramName(namedCommand('produce', topic, at.trim(), '--value "hello"'))}`,
+    `consume    ${withProgramName(namedCommand('consume', topic, at.trim()))}`,
     `or         kcat -C -b ${local[0]} -t ${topic} -e`,
     `watch      ${ownUrl(host, nodes[0]?.http ?? 0)}/groups and /metrics`,
     ...(registry === null ? [] : [registryLine(registry, options)]),

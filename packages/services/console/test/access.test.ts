@@ -69,6 +69,11 @@ it('refuses an ACL that can never match in its preview', async () => {
   expect(page.main.text).not.toContain('action="/access/add"')
 })
 
+it('writes a name that begins with a dash so that it is not read as an option', () => {
+  const [dashed] = groupAcls([acl({ resourceName: '-V', principal: 'User:--help' })])
+  expect(dashed && aclCommand('add', dashed)).toBe('millrace acl add --topic=-V --user=--help --allow read')
+})
+
 it("previews the removal of an ACL, and warns if it is the user's own", () => {
   const [, acl] = groupAcls(ACLS)
   const text = read({ change: 'remove', rule: JSON.stringify(acl) })

@@ -1,4 +1,5 @@
-import { type ClientName, commandText, dateText, type ExceededQuota } from '@millrace/base'
+import { type ClientName, dateText, type ExceededQuota } from '@millrace/base'
+import { optionText } from '@millrace/operations/internal'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
@@ -31,6 +32,6 @@ export function clientText({ user, clientId }: ClientName): string {
 
 /** The command that sets a quota for a user, a client id or both. */
 export function quotaCommand({ user, clientId }: Pick<ExceededQuota, 'user' | 'clientId'>, setting: string): string {
-  const flag = (name: string, value: string | null): string => (value ? ` --${name} ${commandText(value)}` : '')
+  const flag = (name: string, value: string | null): string => (value ? ` ${optionText(name, value)}` : '')
   return `millrace quota set${flag('user', user) + flag('client', clientId) || ' --client-defaults'} ${setting}`
 }

@@ -1,8 +1,9 @@
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
-import { commandText, pluralize, MillraceError } from '@millrace/base'
+import { pluralize, MillraceError } from '@millrace/base'
 import type { Differences, TableReport, VerifyLine, VerifyProgress, VerifyReport } from '@millrace/connect'
 import { streamFromWorker } from '@millrace/operations'
+import { namedCommand } from '@millrace/operations/internal'
 import { commandProcess } from '../../command-process.ts'
 import { report as reportError, UsageError } from '../../failure.ts'
 import { print, printError, printJson, displayName } from '../../output.ts'
@@ -95,7 +96,7 @@ function printReport(report: VerifyReport, { repair }: VerifyOptions): void {
   print(`\n${SUMMARIES[result]}\n`)
   for (const line of advice) print(`${displayName(line)}\n`)
   if (result === 'different' && kind === 'source' && repair !== true)
-    print(`To repair the topics: millrace connector verify ${commandText(connector)} --repair\n`)
+    print(`To repair the topics: ${namedCommand('connector verify', connector, '--repair')}\n`)
 }
 
 const SUMMARIES = {

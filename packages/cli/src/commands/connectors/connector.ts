@@ -10,6 +10,7 @@ import {
 import { clientConfig } from '@millrace/client'
 import { passwordOrToken } from '@millrace/client/internal'
 import { callWorker, isPublicSetting, type WorkerAccess, type WorkerRequest } from '@millrace/operations'
+import { namedCommand } from '@millrace/operations/internal'
 import { givenSettings } from '../../client-settings.ts'
 import { commandProcess } from '../../command-process.ts'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
@@ -91,7 +92,7 @@ export async function createConnector(name: string, options: CreateOptions): Pro
     body: { ...config, name },
   })
   if (options.json === true) return printJson({ connector: name, created: true })
-  print(`Connector ${displayName(name)} is set up. Check its status: millrace connector status ${commandText(name)}\n`)
+  print(`Connector ${displayName(name)} is set up. Check its status: ${namedCommand('connector status', name)}\n`)
   if (before !== null) printChanges(before, after.config)
 }
 

@@ -1,14 +1,7 @@
-import {
-  commandText,
-  isRetryTopic,
-  MillraceError,
-  pluralize,
-  restoreCount,
-  sum,
-  withoutRestoreGaps,
-} from '@millrace/base'
+import { isRetryTopic, MillraceError, pluralize, restoreCount, sum, withoutRestoreGaps } from '@millrace/base'
 import type { Admin, Client, GroupDescription, NewOffset, TopicPartition } from '@millrace/client'
 import { planOffsets } from '@millrace/operations'
+import { namedCommand } from '@millrace/operations/internal'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
@@ -115,7 +108,7 @@ function rejectActive({ groupId, state, members }: GroupDescription): void {
     'REQUEST_REFUSED',
     `Group ${displayName(groupId)} is ${state} and has ${pluralize(members.length, 'member')}. Offsets can be reset only while the group is inactive.`,
     {
-      fix: `Stop its consumers (millrace group describe ${commandText(groupId)} --members lists them), or wait until their sessions time out, then try again.`,
+      fix: `Stop its consumers (${namedCommand('group describe', groupId, '--members')} lists them), or wait until their sessions time out, then try again.`,
     },
   )
 }

@@ -1,6 +1,6 @@
-import { commandText } from '@millrace/base'
 import { existsSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
+import { namedCommand } from '@millrace/operations/internal'
 import { lockDirectory, NodeDisk, openObjectStore, SystemClock, SystemTimers } from '@millrace/runtime'
 import { type LogRepair, repairPartitionLog, tieringModule } from '@millrace/server'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
@@ -41,7 +41,7 @@ export async function repairLog(given: string, options: ConfirmOptions & Setting
   print(formatRepair(name, repair, dryRun))
   if (dryRun) for (const hint of hints(repair)) note(hint)
   if (dryRun || repair.kind === 'whole') return
-  const elect = `millrace topic elect ${commandText(topic)} --partition ${partition} --unclean`
+  const elect = namedCommand('topic elect', topic, `--partition ${partition} --unclean`)
   print(withProgramName(`Start the node. If the partition has no leader then, run:\n  ${elect}\n`))
 }
 

@@ -1,4 +1,4 @@
-import { commandText, ErrorCode, MillraceError } from '@millrace/base'
+import { ErrorCode, MillraceError } from '@millrace/base'
 import {
   type Client,
   type ConsumedRecord,
@@ -6,6 +6,7 @@ import {
   KafkaError,
   type TopicPartition,
 } from '@millrace/client'
+import { namedCommand } from '@millrace/operations/internal'
 import { type DecodedRecord, readMerged, resolveRanges } from '@millrace/query'
 import { commandProcess } from '../../command-process.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
@@ -114,7 +115,7 @@ async function reportBeyondEnd(
  */
 function withOwnAdvice(error: unknown, topic: string): unknown {
   if (!(error instanceof KafkaError) || error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) return error
-  const fix = `Use --from earliest, or check the offset range: millrace topic describe ${commandText(topic)}`
+  const fix = `Use --from earliest, or check the offset range: ${namedCommand('topic describe', topic)}`
   return new MillraceError('REQUEST_REFUSED', displayName(error.message), { cause: error, fix })
 }
 

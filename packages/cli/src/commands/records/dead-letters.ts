@@ -1,4 +1,4 @@
-import { commandText, pluralize, MillraceError } from '@millrace/base'
+import { pluralize, MillraceError } from '@millrace/base'
 import type {
   Client,
   DeadLetter,
@@ -8,6 +8,7 @@ import type {
   DeadLetterProgress,
   SendBackResult,
 } from '@millrace/client'
+import { namedCommand, optionText } from '@millrace/operations/internal'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { partlyDone, UsageError } from '../../failure.ts'
 import { note, print, printJson, displayName, writeOut } from '../../output.ts'
@@ -54,7 +55,7 @@ async function checkExclusions({ admin }: Client, topic: string, { except = [] }
     if (offset >= (end?.offset ?? 0))
       throw new UsageError(
         `--except: ${topic} has no record ${partition}:${offset}.`,
-        `Use a position that millrace dead-letters show ${topic} prints.`,
+        `Use a position that ${namedCommand('dead-letters show', topic)} prints.`,
       )
   }
 }
@@ -69,7 +70,7 @@ async function reportNoMatch(client: Client, topic: string, options: FilterOptio
   if (at !== undefined || (cause !== undefined && (since ?? until) === undefined)) {
     const wanted = at === undefined ? `with the cause "${displayName(cause ?? '')}"` : `at ${at.partition}:${at.offset}`
     throw new MillraceError('REQUEST_REFUSED', `No dead letters were found ${wanted}.`, {
-      fix: `List them: millrace dead-letters list ${topic}`,
+      fix: `List them: ${namedCommand('dead-letters list', topic)}`,
     })
   }
   if (options.json !== true) note('No dead letters were found.')
@@ -101,7 +102,7 @@ function printCauses({ topic, causes, total, waiting, ...list }: DeadLetterList)
   const next = causes.find((cause) => cause.waiting > 0)
   if (next !== undefined)
     note(
-      `Next: millrace dead-letters send-back ${topic} --origin ${commandText(oneLine(next.origin))} --cause ${next.id} --dry-run`,
+      `Next: ${namedCommand('dead-letters send-back', topic, optionText('origin', oneLine(next.origin)), `--cause ${next.id} --dry-run`)}`,
     )
 }
 

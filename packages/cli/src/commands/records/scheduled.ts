@@ -1,5 +1,4 @@
 import {
-  commandText,
   countText,
   durationText,
   isRetryTopic,
@@ -9,6 +8,7 @@ import {
   pluralize,
 } from '@millrace/base'
 import { type Client, type ConsumedRecord, findAuthorizationError } from '@millrace/client'
+import { namedCommand } from '@millrace/operations/internal'
 import {
   isOverdue,
   release,
@@ -142,7 +142,7 @@ export async function releaseScheduled(
   if ((options.all === true) !== (ids.length === 0))
     throw new UsageError(
       'Specify either the IDs of records or --all.',
-      `List the IDs: millrace scheduled list ${commandText(topic)}`,
+      `List the IDs: ${namedCommand('scheduled list', topic)}`,
     )
   if (options.all === true) return withClient(options, (client) => releaseSchedule(client, topic, options))
   await withClient(options, async (client) => {
@@ -243,7 +243,7 @@ function unlessDenied(reading: Promise<ScheduleReader>): Promise<ScheduleReader 
 function notWaitingError(topic: string, ids: readonly string[]): MillraceError {
   const names = listText(ids.map((id) => `"${displayName(id)}"`))
   return new MillraceError('REQUEST_REFUSED', `No record is waiting for ${topic} with the ID ${names}.`, {
-    fix: `It may have been delivered or cancelled. List the waiting records: millrace scheduled list ${commandText(topic)}`,
+    fix: `It may have been delivered or cancelled. List the waiting records: ${namedCommand('scheduled list', topic)}`,
   })
 }
 

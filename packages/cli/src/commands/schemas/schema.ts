@@ -1,5 +1,6 @@
-import { commandText, isRetriable, type MillraceError } from '@millrace/base'
+import { isRetriable, type MillraceError } from '@millrace/base'
 import { schemaText } from '@millrace/operations'
+import { namedCommand } from '@millrace/operations/internal'
 import { type RegisteredSchema, RegistryError, SchemaError, type SchemaRegistry } from '@millrace/registry'
 import { commandProcess } from '../../command-process.ts'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
@@ -164,6 +165,6 @@ export async function deleteSchema(subject: string, options: DeleteOptions): Pro
     if (permanent) return print(`Deleted ${what} permanently.\n`)
     print(`Deleted ${what}. Records that were written with it can still be read.\n`)
     const only = version === undefined ? '' : ` --version ${version}`
-    note(`To delete it permanently: millrace schema delete ${commandText(subject)}${only} --permanent`)
+    note(`To delete it permanently: ${namedCommand('schema delete', subject, only.trim(), '--permanent')}`)
   })
 }

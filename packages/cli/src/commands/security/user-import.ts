@@ -1,6 +1,7 @@
-import { commandText, pluralize, MillraceError } from '@millrace/base'
+import { pluralize, MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { DUMP_FIX, type DumpedUsers, readDump } from '@millrace/migration'
+import { namedCommand } from '@millrace/operations/internal'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { displayName, note, print, printJson } from '../../output.ts'
 
@@ -46,6 +47,6 @@ async function warnOfRemoved({ admin }: Client, removed: DumpedUsers['removed'])
   for (const { user, mechanism } of removed)
     if (own.get(user)?.some((credential) => credential.mechanism === mechanism) === true)
       note(
-        `${displayName(user)} was removed at the source, but can still authenticate here. To remove it: millrace user remove ${commandText(user)} --mechanism ${mechanism}`,
+        `${displayName(user)} was removed at the source, but can still authenticate here. To remove it: ${namedCommand('user remove', user, `--mechanism ${mechanism}`)}`,
       )
 }

@@ -1,7 +1,8 @@
 import { chmod, writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { commandText, ErrorCode, MillraceError } from '@millrace/base'
+import { ErrorCode, MillraceError } from '@millrace/base'
 import { createClient, KafkaError, type ScramMechanism } from '@millrace/client'
+import { namedCommand } from '@millrace/operations/internal'
 import { type ConnectionSettings, connectionSettings, givenSettings } from '../../client-settings.ts'
 import type { ClusterOptions } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
@@ -73,7 +74,7 @@ async function checkLogin(user: string, connection: ConnectionSettings): Promise
     if (!(cause instanceof KafkaError) || cause.code !== ErrorCode.SASL_AUTHENTICATION_FAILED) throw cause
     throw new MillraceError('REQUEST_REFUSED', `The cluster rejects the login of ${user}: ${cause.message}`, {
       cause,
-      fix: `Check the password and --mechanism, or set the password with: millrace user add ${commandText(user)}`,
+      fix: `Check the password and --mechanism, or set the password with: ${namedCommand('user add', user)}`,
     })
   })
 }

@@ -1,5 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import type { Admin, TopicMetadata } from '@millrace/client'
+import { namedCommand } from '@millrace/operations/internal'
 import { confirm, type ConfirmOptions, showsEffects } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { note, printResult } from '../../output.ts'
@@ -39,7 +40,7 @@ export async function deleteTopic(name: string, options: Options): Promise<void>
 async function deleteWithPoint(admin: Admin, name: string, confirmed: TopicMetadata | null): Promise<void> {
   const request = { onProgress: progressLines(), ...(confirmed !== null && { topicId: confirmed.topicId }) }
   const { problem, hasBucket, isBackupRequired } = await admin.backUpAndDeleteTopic(name, request)
-  if (problem === null) return note(`To bring it back, run: millrace topic undelete ${name}`)
+  if (problem === null) return note(`To bring it back, run: ${namedCommand('topic undelete', name)}`)
   if (hasBucket) {
     await rejectProtected(admin, name)
     if (isBackupRequired === true && confirmed === null)

@@ -1,6 +1,7 @@
 import { describeTopicRisks, StreamsApplications, viewCluster } from '@millrace/operations'
-import { commandText, durationText, ErrorCode, inheritingCompanions, pluralize, sizeText } from '@millrace/base'
+import { durationText, ErrorCode, inheritingCompanions, pluralize, sizeText } from '@millrace/base'
 import { type Client, isAuthorizationError, KafkaError, type RemoteLog, type TopicMetadata } from '@millrace/client'
+import { namedCommand } from '@millrace/operations/internal'
 import { parseBoolean } from '@millrace/settings'
 import { newReplicas } from '../../balance/replication-factor.ts'
 import { confirm, type ConfirmOptions, showsEffects } from '../../confirm.ts'
@@ -236,7 +237,7 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
     else if (grows || hasSettings || moves.length > 0) print(`Changed topic ${name}.\n${preview}`)
     else print(`Topic ${name} has ${already(options)} already.\n`)
     if (moves.length > 0)
-      note(`Its replicas are being reassigned. To check progress: millrace topic reassign ${commandText(name)}`)
+      note(`Its replicas are being reassigned. To check progress: ${namedCommand('topic reassign', name)}`)
   })
 }
 

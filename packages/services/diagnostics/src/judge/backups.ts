@@ -1,5 +1,6 @@
-import { commandText, durationText, pluralize } from '@millrace/base'
+import { durationText, pluralize } from '@millrace/base'
 import type { BackupStatus, ConfigEntry } from '@millrace/client'
+import { namedCommand } from '@millrace/operations/internal'
 import type { Finding } from '../finding.ts'
 
 /** How long a restore point may be overdue, as in the alert MillraceBackupOld. */
@@ -64,7 +65,7 @@ export function diagnoseClosedTopics(status: BackupStatus | null): readonly Find
       },
       undeleting: {
         work: 'undelete',
-        fix: `Wait for it. If it was interrupted, run: millrace topic undelete ${commandText(name)}`,
+        fix: `Wait for it. If it was interrupted, run: ${namedCommand('topic undelete', name)}`,
       },
       restoring: {
         work: 'restore',

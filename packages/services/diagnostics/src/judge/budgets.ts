@@ -1,6 +1,5 @@
 import {
   type BrokerActivity,
-  commandText,
   countText,
   heavyCreators,
   pluralize,
@@ -11,6 +10,7 @@ import {
   type StateReport,
   sum,
 } from '@millrace/base'
+import { namedCommand } from '@millrace/operations/internal'
 import { brokerWarning, type Finding } from '../finding.ts'
 import { clientText, formatNames, percentText } from '../text.ts'
 
@@ -132,7 +132,10 @@ function advice(kind: StateKind, culprit: StateCreator | undefined): string {
   const text = KINDS[kind].advice
   if (culprit === undefined) return `Add memory if all are needed. ${text}`
   // A pattern without a prefix would also match the groups of other applications.
-  return /^[^*]+\*$/.test(culprit.names) ? text.replace('PATTERN', () => commandText(culprit.names)) : text
+  if (!/^[^*]+\*$/.test(culprit.names)) return text
+  return text.replace(/millrace (.+) PATTERN (.+)$/, (_, command: string, options: string) =>
+    namedCommand(command, culprit.names, options),
+  )
 }
 
 function diagnoseUnloaded({ broker, kind, unloadedPartitions }: Budget): readonly Finding[] {

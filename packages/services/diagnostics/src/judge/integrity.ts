@@ -1,5 +1,6 @@
 import { durationText, pluralize } from '@millrace/base'
 import type { BrokerIntegrity } from '@millrace/client'
+import { namedCommand } from '@millrace/operations/internal'
 import { brokerWarning, type Finding } from '../finding.ts'
 
 /** How long a repair is reported as a sign of a failing disk. */
@@ -19,7 +20,7 @@ function damagedTopics({ broker, damaged }: BrokerIntegrity): readonly Finding[]
     ...brokerWarning('segment-damaged', broker, {
       message: `Broker ${broker} has damage in ${topic === null ? 'a hidden topic' : `${topic}-${partition} at offset ${offset}`} that is not repaired yet. It does not serve the damaged records.`,
       brief: 'damaged segment',
-      fix: `Start any broker that is down, and see what prevents the repair: millrace topic verify ${topic ?? 'TOPIC'}`,
+      fix: `Start any broker that is down, and see what prevents the repair: ${namedCommand('topic verify', topic ?? 'TOPIC')}`,
     }),
     severity: 'problem',
     ...(topic !== null && { subject: { type: 'broker', name: String(broker), topic, partition } }),

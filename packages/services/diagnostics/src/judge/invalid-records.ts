@@ -6,6 +6,7 @@ import {
   roundedDurationText,
   sum,
 } from '@millrace/base'
+import { namedCommand } from '@millrace/operations/internal'
 import type { Finding } from '../finding.ts'
 import { clientText } from '../text.ts'
 
@@ -53,7 +54,7 @@ export function diagnoseInvalidWrites({ last, records }: InvalidWrites, nowMs: n
     fix:
       lastOffset === null
         ? 'Make that producer write with a schema that is registered for the topic.'
-        : `Correct that producer. To see the record: millrace consume ${commandText(topic)} --partition ${partition} --from offset:${lastOffset} --count 1`,
+        : `Correct that producer. To see the record: ${namedCommand('consume', topic, `--partition ${partition} --from offset:${lastOffset} --count 1`)}`,
     subject: { type: 'topic', name: topic, ...(lastOffset !== null && { partition, offset: lastOffset }) },
     sinceMs: last.firstAtMs,
     dueMs: null,

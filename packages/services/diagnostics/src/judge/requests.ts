@@ -1,7 +1,6 @@
 import {
   type BrokerActivity,
   type ClientActivity,
-  commandText,
   durationText,
   type ExceededQuota,
   listText,
@@ -11,6 +10,7 @@ import {
   speedText,
 } from '@millrace/base'
 import type { ClusterHealth } from '@millrace/client'
+import { namedCommand, optionText } from '@millrace/operations/internal'
 import { brokerWarning, type Finding } from '../finding.ts'
 import { clientText, percentText, quotaCommand } from '../text.ts'
 import { diagnoseSlowWrites } from './slow-writes.ts'
@@ -29,10 +29,10 @@ const SEE_LOG = 'The line "rejected a write" in the log of the broker has the de
 /** The suggested fix for each non-retriable error. */
 const FIXES: Readonly<Record<string, (rejected: RejectedWrites) => string>> = {
   MESSAGE_TOO_LARGE: ({ topic }) =>
-    `Send smaller records and batches, or raise the limit: millrace topic alter ${commandText(topic)} --config max.message.bytes=SIZE`,
+    `Send smaller records and batches, or raise the limit: ${namedCommand('topic alter', topic, '--config max.message.bytes=SIZE')}`,
   RECORD_LIST_TOO_LARGE: () => 'Send smaller batches, or raise segment.bytes of the topic.',
   TOPIC_AUTHORIZATION_FAILED: ({ user, topic }) =>
-    `If the client should write there: millrace acl add --for producer --user ${commandText(user)} --topic ${commandText(topic)}`,
+    `If the client should write there: millrace acl add --for producer ${optionText('user', user)} ${optionText('topic', topic)}`,
   TRANSACTIONAL_ID_AUTHORIZATION_FAILED: () => 'Allow its user to write with its transactional id.',
   INVALID_RECORD: () =>
     `Correct the producer: a topic with schema validation needs a registered schema, and a compacted topic needs keys. ${SEE_LOG}`,

@@ -1,5 +1,6 @@
-import { commandText, pluralize, roundedDurationText } from '@millrace/base'
+import { pluralize, roundedDurationText } from '@millrace/base'
 import type { WaitingRetries } from '@millrace/client/internal'
+import { namedCommand } from '@millrace/operations/internal'
 import type { Finding } from '../finding.ts'
 
 /**
@@ -35,5 +36,5 @@ export function lastErrorText({ last }: WaitingRetries, nowMs: number): string {
 
 /** The command that makes all waiting retries of a retry topic due. */
 export function releaseCommand(topic: string): string {
-  return `millrace scheduled release ${commandText(topic)} --all`
+  return namedCommand('scheduled release', topic, '--all')
 }

@@ -1,5 +1,6 @@
-import { commandText, pluralize, listText, ReplicaPlanner } from '@millrace/base'
+import { pluralize, listText, ReplicaPlanner } from '@millrace/base'
 import type { BrokerDescription, ClusterHealth } from '@millrace/client'
+import { namedCommand } from '@millrace/operations/internal'
 import type { Finding } from '../finding.ts'
 import type { PartitionState } from '../snapshot.ts'
 import { diagnoseUploads } from './uploads.ts'
@@ -74,7 +75,7 @@ function checkOffline({ name, partitions }: TopicFacts, { running, silent }: Bro
     brief: `${pluralize(leaderless.length, 'partition')} without a leader`,
     fix:
       down.length === 0
-        ? `Start the brokers of their replicas: millrace topic describe ${commandText(name)} --unavailable-partitions`
+        ? `Start the brokers of their replicas: ${namedCommand('topic describe', name, '--unavailable-partitions')}`
         : `Start ${brokersText(down).toLowerCase()}.`,
     ...baseFinding(name, first),
   }
@@ -161,7 +162,7 @@ function moreReplicasFix({ name, minInSync }: TopicFacts, { running, cordoned }:
   const factor = Math.min(3, [...running].filter((id) => cordoned?.has(id) !== true).length)
   if (factor < 2) return 'Start or uncordon the other brokers, and then add replicas.'
   const setting = (minInSync ?? 1) > factor ? ` --config min.insync.replicas=${factor - 1}` : ''
-  return `Add replicas: millrace topic alter ${commandText(name)} --replication-factor ${factor}${setting}`
+  return `Add replicas: ${namedCommand('topic alter', name, `--replication-factor ${factor}${setting}`)}`
 }
 
 /**
@@ -192,7 +193,7 @@ function checkIsrHeadroom({ name, partitions, minInSync }: TopicFacts): Finding 
   const tight = partitions.find(({ replicas }) => replicas.length > 1 && replicas.length <= (minInSync ?? 0))
   if (tight === undefined) return null
   const count = tight.replicas.length
-  const set = `millrace topic alter ${commandText(name)} --config min.insync.replicas=${count - 1}`
+  const set = namedCommand('topic alter', name, `--config min.insync.replicas=${count - 1}`)
   return {
     kind: 'no-spare-replica',
     severity: 'warning',

@@ -1,6 +1,7 @@
-import { commandText, listText } from '@millrace/base'
+import { listText } from '@millrace/base'
 import type { Acl } from '@millrace/client'
 import { toPrincipal, toUser } from '@millrace/operations'
+import { optionText } from '@millrace/operations/internal'
 
 /** The resource pattern of an ACL. */
 export type Resource = Pick<Acl, 'resourceType' | 'resourceName' | 'patternType'>
@@ -99,11 +100,11 @@ export function aclCommand(verb: 'add' | 'remove', acl: AclGroup): string | null
   const { resourceType, resourceName, patternType, principal, host, permission, operations } = acl
   if (resourceType !== 'cluster' && !['topic', 'group', 'transactional-id'].includes(resourceType)) return null
   return [
-    `millrace acl ${verb} --${resourceType}`,
-    ...(resourceType === 'cluster' ? [] : [commandText(resourceName)]),
+    `millrace acl ${verb}`,
+    resourceType === 'cluster' ? '--cluster' : optionText(resourceType, resourceName),
     ...(patternType === 'prefixed' ? ['--prefixed'] : []),
-    `--user ${commandText(toUser(principal))}`,
-    ...(host === '*' ? [] : [`--host ${commandText(host)}`]),
+    optionText('user', toUser(principal)),
+    ...(host === '*' ? [] : [optionText('host', host)]),
     `--${permission === 'deny' ? 'deny' : 'allow'} ${operations.join(',')}`,
   ].join(' ')
 }

@@ -1,5 +1,6 @@
-import { commandText, pluralize, countText, html, type Markup } from '@millrace/base'
+import { pluralize, countText, html, type Markup } from '@millrace/base'
 import { type BrokerState, type ClusterSnapshot, hasController } from '@millrace/diagnostics'
+import { optionText } from '@millrace/operations/internal'
 import { renderFooter, parseRowLimit } from '../lists.ts'
 import { type Page, type PageRequest, type PageView, PageError } from '../page.ts'
 import { brokerTable } from './broker-table.ts'
@@ -57,7 +58,7 @@ export async function needsCluster({ visitor }: Pick<PageRequest, 'visitor'>): P
   throw new PageError(
     403,
     `${visitor.name ?? 'You'} may not view the cluster: this requires the describe permission on it.`,
-    `An administrator can grant access: millrace acl add --cluster --user ${commandText(visitor.name ?? 'NAME')} --allow describe`,
+    `An administrator can grant access: millrace acl add --cluster ${optionText('user', visitor.name ?? 'NAME')} --allow describe`,
   )
 }
 

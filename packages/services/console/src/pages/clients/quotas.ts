@@ -1,5 +1,6 @@
-import { commandText, speedText } from '@millrace/base'
+import { speedText } from '@millrace/base'
 import type { ClientQuotas, QuotaEntity } from '@millrace/client'
+import { optionText } from '@millrace/operations/internal'
 
 /** The display names of the quotas that users can set. */
 export const LIMITS = {
@@ -36,6 +37,6 @@ export function entityText({ user, clientId, ip }: QuotaEntity): string {
 /** The options of `millrace quota` for an entity. */
 export function entityOptions({ user, clientId, ip }: QuotaEntity): string {
   const option = (name: string, value: string | null | undefined): string[] =>
-    value === undefined ? [] : [value === null ? `--${name}-defaults` : `--${name} ${commandText(value)}`]
+    value === undefined ? [] : [value === null ? `--${name}-defaults` : optionText(name, value)]
   return [...option('user', user), ...option('client', clientId), ...option('ip', ip)].join(' ')
 }

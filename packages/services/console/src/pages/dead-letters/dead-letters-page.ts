@@ -1,5 +1,6 @@
-import { commandText, pluralize, countText, html, type Markup, momentText, timeText } from '@millrace/base'
+import { pluralize, countText, html, type Markup, momentText, timeText } from '@millrace/base'
 import type { DeadLetter, DeadLetterCause, DeadLetterList, DeadLetterPosition } from '@millrace/client'
+import { namedCommand } from '@millrace/operations/internal'
 import { toProblem } from '../failures.ts'
 import { buildUrl, messagesPath, type Page, type PageRequest, type PageView } from '../page.ts'
 import { recordData } from '../topic/messages/record-rows.ts'
@@ -105,7 +106,7 @@ function summary(list: DeadLetterList, { nowMs, query }: PageRequest): Markup {
       unread > 0 &&
       html`<p class="note below">
         The counts omit ${pluralize(unread, 'older offset')}; dry runs and sending back include them. To count all:
-        <code>millrace dead-letters list ${commandText(topic)}</code>
+        <code>${namedCommand('dead-letters list', topic)}</code>
       </p>`
     }
     ${sentUnknown !== null && html`<p class="note below">Records that were already sent back are shown as waiting: ${sentUnknown}</p>`}

@@ -1,15 +1,6 @@
-import {
-  commandText,
-  pluralize,
-  countText,
-  html,
-  isoTime,
-  listText,
-  type Markup,
-  type MarkupPart,
-  timeText,
-} from '@millrace/base'
+import { pluralize, countText, html, isoTime, listText, type Markup, type MarkupPart, timeText } from '@millrace/base'
 import type { DeadLetter, DeadLetterCause, SendBackResult } from '@millrace/client'
+import { namedCommand, optionText } from '@millrace/operations/internal'
 import { changePanel } from '../change-panel.ts'
 import { toProblem } from '../failures.ts'
 import { buildUrl, type PageRequest } from '../page.ts'
@@ -154,14 +145,16 @@ function describeEffect(
 
 function formatCommand({ topic, selection, result }: SendBackJob): string {
   const { origin, cause, until, at, except = [], overwrite = false } = selection
-  return [
-    `millrace dead-letters send-back ${commandText(topic)} --origin ${commandText(origin)} --cause ${commandText(cause)}`,
+  const options = [
+    optionText('origin', origin),
+    optionText('cause', cause),
     ...(until === undefined ? [] : [`--until ${isoTime(until)}`]),
     ...(at === undefined ? [] : [`--at ${positionText(at)}`]),
     ...except.map((position) => `--except ${positionText(position)}`),
     ...(overwrite ? ['--overwrite'] : []),
     ...(result?.needsAllGroups === true ? ['--all-groups'] : []),
-  ].join(' ')
+  ]
+  return namedCommand('dead-letters send-back', topic, ...options)
 }
 
 /** The progress or the outcome of a real run. */

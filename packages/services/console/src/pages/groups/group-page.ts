@@ -1,5 +1,6 @@
-import { commandText, pluralize, html, type Markup } from '@millrace/base'
+import { pluralize, html, type Markup } from '@millrace/base'
 import { diagnoseRetries, findSkew, type GroupState, type Skew } from '@millrace/diagnostics'
+import { namedCommand } from '@millrace/operations/internal'
 import { changePanel } from '../change-panel.ts'
 import { buildUrl, type Page, type PageRequest, type PageView, PageError } from '../page.ts'
 import { offsetsDigest } from './group-changes.ts'
@@ -187,7 +188,7 @@ function deletePanel(group: GroupDetails, { visitor }: PageRequest): Markup {
       title: `Delete ${name}`,
       effect: html`Its offsets of ${pluralize(offsets, 'partition')} are deleted. Consumers that use this group ID again
         start according to <code>${group.isShare && 'share.'}auto.offset.reset</code>.`,
-      command: `millrace group delete ${commandText(name)}`,
+      command: namedCommand('group delete', name),
       refusal: members.length === 0 ? null : `${name} has ${pluralize(members.length, 'member')}. Stop them first.`,
       action: {
         address: buildUrl(['groups', name, 'delete']),

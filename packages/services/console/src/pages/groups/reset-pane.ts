@@ -1,4 +1,5 @@
-import { commandText, pluralize, countText, html, type Markup, type MarkupPart, formatTimeInput } from '@millrace/base'
+import { pluralize, countText, html, type Markup, type MarkupPart, formatTimeInput } from '@millrace/base'
+import { namedCommand } from '@millrace/operations/internal'
 import { selectOptions } from '../forms.ts'
 import { buildUrl, type PageRequest } from '../page.ts'
 import { column, dataTable, rowHeader } from '../tables.ts'
@@ -146,7 +147,7 @@ function renderRemarks(
     .flatMap(({ connectors }) => connectors)
     .find(({ group }) => group === name)
   return html`${isRead && hasState && html`<p class="note warn">${name} is a stateful streams application, so replayed records would be counted twice. It may refuse to start.</p>`}
-  ${connector !== undefined && members.length > 0 && html`<p class="foot">This group belongs to a connector. To stop its tasks: <code>millrace connector stop ${commandText(connector.name)}</code></p>`}`
+  ${connector !== undefined && members.length > 0 && html`<p class="foot">This group belongs to a connector. To stop its tasks: <code>${namedCommand('connector stop', connector.name)}</code></p>`}`
 }
 
 /** Renders the submit button, or the reason why the reset is not possible. */

@@ -1,6 +1,7 @@
-import { commandText, isRetryTopic, restoreCount } from '@millrace/base'
+import { isRetryTopic, restoreCount } from '@millrace/base'
 import type { Admin, StartPosition } from '@millrace/client'
 import { planOffsets } from '@millrace/operations'
+import { namedCommand, optionText } from '@millrace/operations/internal'
 import type { PageRequest } from '../page.ts'
 import { firstUnreadOffset, type GroupDetails, type GroupPartition, partitionLabel } from './group-reading.ts'
 import { type Move, type ResetPartition, planReset, type Target, parseTarget } from './reset-plan.ts'
@@ -101,15 +102,13 @@ export function formatCommand({ name, partitions }: GroupDetails, { target, plan
     (moved.length === committed.length && !isRetryTopic(of)) || (plan.length === 0 && of === '')
       ? ['--all-topics']
       : plan.length === 0
-        ? [`--topic ${commandText(of)}`]
+        ? [optionText('topic', of)]
         : Array.from(
             Map.groupBy(moved, ({ topic }) => topic),
             ([topic, topicPartitions]) =>
-              `--topic ${commandText(`${topic}:${topicPartitions.map(({ partition }) => partition).join()}`)}`,
+              optionText('topic', `${topic}:${topicPartitions.map(({ partition }) => partition).join()}`),
           )
-  return ['millrace group reset-offsets', commandText(name), ...scope, target === null ? '' : toCliOption(target)].join(
-    ' ',
-  )
+  return namedCommand('group reset-offsets', name, ...scope, target === null ? '' : toCliOption(target))
 }
 
 function toCliOption(target: Target): string {

@@ -1,5 +1,6 @@
-import { commandText, pluralize, ErrorCode, html, type Markup } from '@millrace/base'
+import { pluralize, ErrorCode, html, type Markup } from '@millrace/base'
 import { KafkaError } from '@millrace/client'
+import { namedCommand, optionText } from '@millrace/operations/internal'
 import type { ConnectorState } from '../../connect/connector-state.ts'
 import { changePanel } from '../change-panel.ts'
 import { grantText } from '../grants.ts'
@@ -71,7 +72,7 @@ export function actionPanel(chosen: Chosen, { query, visitor }: PageRequest): Ma
     {
       title: `${action.name} ${connector.name}`,
       effect: action.effect(connector),
-      command: `millrace connector ${name} ${commandText(connector.name)} --url ${commandText(chosen.cluster.address.url.origin)}`,
+      command: namedCommand(`connector ${name}`, connector.name, optionText('url', chosen.cluster.address.url.origin)),
       action: {
         address: buildUrl(['pipeline', connector.name, 'change']),
         text: action.name,

@@ -1,5 +1,6 @@
-import { commandText, html, isoTime, listText, type Markup, sizeText, topicNameProblem } from '@millrace/base'
+import { html, isoTime, listText, type Markup, sizeText, topicNameProblem } from '@millrace/base'
 import type { UndeleteReport } from '@millrace/client'
+import { namedCommand } from '@millrace/operations/internal'
 import { changePanel } from '../change-panel.ts'
 import { isFailure } from '../failures.ts'
 import { buildUrl, type Change, PageError, type PageRequest } from '../page.ts'
@@ -14,7 +15,7 @@ export async function undeletePanel(topic: string, { visitor, signal }: PageRequ
   checkName(topic)
   const panel = {
     title: `Undelete topic ${topic}`,
-    command: `millrace topic undelete ${commandText(topic)}`,
+    command: namedCommand('topic undelete', topic),
     action: { address: '/restore-points/undelete', text: 'Undelete topic', fields: { topic } },
     cancel: '/restore-points',
   }

@@ -1,5 +1,6 @@
-import { commandText, ErrorCode, html, type Markup } from '@millrace/base'
+import { ErrorCode, html, type Markup } from '@millrace/base'
 import { BatchError, KafkaError } from '@millrace/client'
+import { optionText } from '@millrace/operations/internal'
 import { isFailure } from '../failures.ts'
 import type { PageRequest } from '../page.ts'
 
@@ -22,9 +23,9 @@ export function problemNote(
   const topic = params['topic'] ?? ''
   if (!(error instanceof KafkaError) || error.code !== ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     return html`<p class="note err" role="alert">${error.message} ${error.fix}</p>`
-  const user = visitor.name === null ? 'NAME' : commandText(visitor.name)
+  const user = optionText('user', visitor.name ?? 'NAME')
   return html`<p class="note" role="alert">
     You may not ${OPERATIONS[operation]} ${topic}. An administrator can grant access:
-    <code>millrace acl add --topic ${commandText(topic)} --user ${user} --allow ${operation}</code>
+    <code>millrace acl add ${optionText('topic', topic)} ${user} --allow ${operation}</code>
   </p>`
 }

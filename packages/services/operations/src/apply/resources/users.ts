@@ -1,5 +1,6 @@
-import { commandText, MillraceError, pluralize } from '@millrace/base'
+import { MillraceError, pluralize } from '@millrace/base'
 import type { Admin, ScramMechanism } from '@millrace/client'
+import { namedCommand } from '../../commands.ts'
 import { LONG_TIMEOUT } from '../../cluster-view.ts'
 import type { ClusterFile, Secret } from '../file/cluster-file.ts'
 import { hasPrefix } from '../file/names.ts'
@@ -63,7 +64,7 @@ export function checkRotation(user: string, { options, principal }: Target, file
   const refuse = (reason: string, fix: string): never => {
     throw new MillraceError('CONFIG_INVALID', `Cannot rotate the password of ${user}: ${reason}.`, { fix })
   }
-  const command = `millrace user add ${commandText(user)}`
+  const command = namedCommand('user add', user)
   if (!file.users.declared.has(user))
     refuse('the file does not declare this user', `Check the name, or run: ${command}`)
   if (principal === `User:${user}`) refuse('this user applies the file', `Run: ${command}`)

@@ -1,5 +1,6 @@
 import { commandText, pluralize, countText, html, type Markup } from '@millrace/base'
 import type { NewTopic } from '@millrace/client'
+import { namedCommand } from '@millrace/operations/internal'
 import { changePanel } from '../../change-panel.ts'
 import { rejectionReason } from '../../failures.ts'
 import { selectOptions } from '../../forms.ts'
@@ -134,7 +135,7 @@ async function renderPanel(topic: NewTopic, { visitor, query }: PageRequest): Pr
     {
       title: `Create topic ${name}`,
       effect: `It gets ${counts.join(' and ')}.${kept === undefined ? '' : ` Retention: ${settingText('retention.ms', kept)}.`}`,
-      command: ['millrace topic create', commandText(name), ...options].join(' '),
+      command: namedCommand('topic create', name, ...options),
       refusal,
       action: { address: '/topics/new', text: `Create ${name}`, fields: { ...fields } },
       cancel: buildUrl(['topics', 'new'], { ...fields, edit: 1 }),

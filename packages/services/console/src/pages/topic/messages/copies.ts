@@ -1,5 +1,6 @@
 import { commandText, formatAddress, isoTime } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
+import { namedCommand } from '@millrace/operations/internal'
 import { type DecodedPart, type DecodedRecord, textOrBytes } from '@millrace/query'
 import { compactJson, shownValue } from './json-text.ts'
 
@@ -16,7 +17,7 @@ export const COPIES = {
 export type CopyName = keyof typeof COPIES
 
 function millrace({ topic, partition, offset }: DecodedRecord, cluster: ClusterSnapshot): string {
-  return `millrace consume ${commandText(topic)} -b ${bootstrapServers(cluster)} -p ${partition} --from offset:${offset} -c 1`
+  return namedCommand('consume', topic, `-b ${bootstrapServers(cluster)} -p ${partition} --from offset:${offset} -c 1`)
 }
 
 function kcat({ topic, partition, offset }: DecodedRecord, cluster: ClusterSnapshot): string {

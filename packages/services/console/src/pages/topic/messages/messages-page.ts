@@ -1,5 +1,6 @@
-import { commandText, countText, html, type Markup, type MarkupPart, momentText, formatTimeInput } from '@millrace/base'
+import { countText, html, type Markup, type MarkupPart, momentText, formatTimeInput } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
+import { namedCommand } from '@millrace/operations/internal'
 import { type DecodedRecord, leaderNotes, RecordDecoder } from '@millrace/query'
 import { toProblem } from '../../failures.ts'
 import { renderNotes } from '../../result-notes.ts'
@@ -127,7 +128,7 @@ function emptyText({ name }: TopicState, { start, partition, with: link }: Messa
       <a href="${link({ at: null })}">Show the newest</a>
     </p>`
   return html`<p class="none">
-    ${scope} has no records now. Write one: <code>millrace produce ${commandText(name)} --value hello</code>
+    ${scope} has no records now. Write one: <code>${namedCommand('produce', name, '--value hello')}</code>
   </p>`
 }
 

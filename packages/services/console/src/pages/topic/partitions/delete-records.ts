@@ -1,5 +1,4 @@
 import {
-  commandText,
   estimateRecords,
   pluralize,
   countText,
@@ -11,6 +10,7 @@ import {
 } from '@millrace/base'
 import type { Client, RecordDeletion } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
+import { namedCommand } from '@millrace/operations/internal'
 import { changePanel } from '../../change-panel.ts'
 import {
   buildUrl,
@@ -58,7 +58,7 @@ export async function recordsPanel(topic: TopicState, request: PageRequest): Pro
         total > 0 &&
         html`<b>${pluralize(total, 'record')}</b> of ${pluralize(deletions.length, 'partition')} are deleted. ${LOST}
           ${usersText(topic)}`,
-      command: `millrace topic delete-records ${commandText(topic.name)} --before ${before}`,
+      command: namedCommand('topic delete-records', topic.name, `--before ${before}`),
       refusal: deletionRefusal(topic) ?? rejectionReason(topic, total),
       action: {
         address: buildUrl(['topics', topic.name, 'records', 'delete']),

@@ -1,7 +1,8 @@
 import { EventEmitter, once } from 'node:events'
-import { commandText, ErrorCode, html, type Markup, pluralize, scheduleTopic } from '@millrace/base'
+import { ErrorCode, html, type Markup, pluralize, scheduleTopic } from '@millrace/base'
 import { type DeletionReport, KafkaError } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
+import { namedCommand } from '@millrace/operations/internal'
 import { changePanel } from '../../change-panel.ts'
 import {
   buildUrl,
@@ -32,7 +33,7 @@ export function deletionPanel(topic: TopicState, { visitor, snapshot, query }: P
       effect: html`It is deleted with its ${records === null ? 'records' : pluralize(records, 'record')}${remote}.
       ${snapshot.topics.get(scheduleTopic(name))?.isInternal === true && 'So are the records that are scheduled for it.'}
       ${usersText(topic)} ${recoveryText(snapshot, { skipsPoint })}`,
-      command: `millrace topic delete ${commandText(name)}${skipsPoint ? ' --skip-backup' : ''}`,
+      command: namedCommand('topic delete', name, skipsPoint ? '--skip-backup' : ''),
       refusal: deletionRefusal(topic),
       action: {
         address: buildUrl(['topics', name, 'delete']),

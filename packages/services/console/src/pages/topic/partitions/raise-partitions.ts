@@ -1,6 +1,7 @@
-import { commandText, pluralize, countText, html, type Markup } from '@millrace/base'
+import { pluralize, countText, html, type Markup } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
 import { StreamsApplications } from '@millrace/operations'
+import { namedCommand } from '@millrace/operations/internal'
 import { changePanel } from '../../change-panel.ts'
 import { rejectionReason } from '../../failures.ts'
 import {
@@ -52,7 +53,7 @@ export async function growthPanel(topic: TopicState, request: PageRequest): Prom
       title: `Add ${pluralize(total - count, 'partition')} to ${name}`,
       rows: [{ name: 'Partitions', from: countText(count), to: countText(total) }],
       effect: [EFFECT, ...applications.map(({ message }) => `Topic ${name}: ${message}.`)].join(' '),
-      command: `millrace topic alter ${commandText(name)} --partitions ${total}`,
+      command: namedCommand('topic alter', name, `--partitions ${total}`),
       refusal: await rejectionReason(visitor.client.admin.createPartitions(name, total, { validateOnly: true })),
       action: {
         address: buildUrl(['topics', name, 'partitions']),

@@ -1,5 +1,4 @@
 import {
-  commandText,
   countText,
   durationText,
   html,
@@ -10,6 +9,7 @@ import {
   timeText,
   undeliverableTopic,
 } from '@millrace/base'
+import { namedCommand } from '@millrace/operations/internal'
 import { isOverdue } from '@millrace/scheduler'
 import { lineChart } from '../../../charts/line-chart.ts'
 import { renderProgress } from '../../dead-letters/send-back-pane.ts'
@@ -93,7 +93,7 @@ function unreadNote(schedule: Schedule): Markup | null {
   if (unread === null) return null
   const why = isCurrent(schedule)
     ? html`A transaction is open there, and delays all deliveries: <code>millrace transaction list</code>`
-    : html`To read all: <code>millrace scheduled list ${commandText(topic)}</code>`
+    : html`To read all: <code>${namedCommand('scheduled list', topic)}</code>`
   return html`<p class="note below">
     This page omits the last ${pluralize(unread.offsets, 'offset')} of the schedule, so records may be missing or no
     longer waiting. ${why}

@@ -3,6 +3,7 @@ import { commandText, html, type Markup } from '@millrace/base'
 import type { Client, ConfigEntry } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
 import { describeTopicRisks } from '@millrace/operations'
+import { namedCommand } from '@millrace/operations/internal'
 import type { Visitor } from '../../../visitors/visitor.ts'
 import { changePanel } from '../../change-panel.ts'
 import { rejectionReason } from '../../failures.ts'
@@ -117,7 +118,7 @@ async function renderPreview(setting: ConfigEntry, to: string | null, options: P
       title: to === null ? `Reset ${name} of ${topic.name} to the default` : `Set ${name} of ${topic.name}`,
       rows: [{ name, from: settingText(name, value), to: settingText(name, change.to) }],
       effect: describeEffect(change, losses) ?? documentation,
-      command: `millrace topic alter ${commandText(topic.name)} ${argument}`,
+      command: namedCommand('topic alter', topic.name, argument),
       refusal,
       action: {
         address: buildUrl(['topics', topic.name, 'settings']),
