@@ -1,15 +1,17 @@
 // Finds out why groups lag, for `doctor` and `group lag`.
-import { commandText, partitionKey, pluralize, sum } from '@millrace/base'
+import { partitionKey, pluralize, sum } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import {
   type CheckResult,
+  chooseFinding,
   diagnoseStop,
   findSkew,
   type GroupLag,
   type GroupSummary,
   groupPath,
   hasFinished,
-  readMarkedStops,
+  rankFindings,
+  readRecordedFindings,
   readSubscription,
   stillRead,
   toResults,
@@ -17,6 +19,7 @@ import {
   type NodeGroups,
   skewText,
 } from '@millrace/diagnostics'
+import { namedCommand } from '@millrace/operations/internal'
 import { getJson, type HttpEndpoint } from './http-endpoints.ts'
 
 /** `doctor` explains this many groups, and counts the others. */
@@ -40,32 +43,36 @@ export async function checkGroups(
   { readsKeys }: { readonly readsKeys: boolean },
 ): Promise<readonly CheckResult[]> {
   const endpoints = nodes.filter(({ url }) => url !== null)
-  const marked = await readMarkedStops(client.admin)
-  if (endpoints.length === 0 && marked.size === 0) return []
+  const { findings, error } = await readRecordedFindings(client.admin)
+  if (endpoints.length === 0 && findings.size === 0 && error === null) return []
   const responses = await Promise.allSettled(endpoints.map(listGroups))
-  const suspects = responses
-    .flatMap(groupsOf)
-    .filter(({ group }) => !marked.has(group))
+  const summaries = responses.flatMap(groupsOf)
+  const recorded = new Map(findings)
+  for (const summary of summaries) {
+    const found = findings.get(summary.group)
+    if (found) recorded.set(summary.group, chooseFinding(found, diagnoseStop(summary, Date.now())) ?? found)
+  }
+  const suspects = summaries
+    .filter(({ group }) => recorded.get(group)?.kind !== 'group-failed')
     .filter((group) => isStuck(group) || (mayBeSkewed(group) && (group.maxLagSeconds ?? 0) >= BEHIND_SECONDS))
     .toSorted((a, b) => urgency(b) - urgency(a) || (b.stop?.since ?? '').localeCompare(a.stop?.since ?? ''))
-  const stopped = toResults('groups', [...marked.values()].slice(0, MAX_EXPLAINED))
+  const stopped = toResults('groups', rankFindings([...recorded.values()]).slice(0, MAX_EXPLAINED))
   const explained = suspects
     .slice(0, MAX_EXPLAINED - stopped.length)
     .map((group) => explain(client, group, { readsKeys }))
   const results = [...stopped, ...(await Promise.all(explained)).flat()]
-  const more = marked.size + suspects.length - MAX_EXPLAINED
+  const more = recorded.size + suspects.length - MAX_EXPLAINED
   if (more > 0)
     results.push(
       warning(`${pluralize(more, 'more group is', 'more groups are')} behind.`, 'List them: millrace group lag'),
     )
-  const failed = responses.find((response) => response.status === 'rejected')
-  if (failed !== undefined)
-    results.push(warning(`Not checked: ${(failed.reason as Error).message}`, 'For details: millrace group lag'))
+  const failure = error ?? (responses.find((response) => response.status === 'rejected')?.reason as Error | undefined)
+  if (failure) results.push(warning(`Not checked: ${failure.message}`, 'For details: millrace group lag'))
   if (responses.some((response) => response.status === 'fulfilled' && !response.value.isComplete))
     results.push(
       warning('Some groups were not checked, because a broker lacks the memory.', 'For details: millrace group lag'),
     )
-  if (results.length === 0) results.push(...(await checkUnknownLag(client, responses.flatMap(groupsOf))))
+  if (results.length === 0) results.push(...(await checkUnknownLag(client, summaries)))
   if (results.length > 0) return results
   return [{ check: 'groups', severity: 'ok', message: 'No group has stopped or is stuck.', fix: null }]
 }
@@ -128,7 +135,7 @@ async function explain(
   if (isStuck(summary) && partitions.some(({ status }) => status === 'STOP' || status === 'STALL')) {
     const unread = sum(partitions.map(({ lag }) => lag ?? 0))
     const message = `Group ${group} makes no progress in a partition, and ${pluralize(unread, 'record is', 'records are')} unread.`
-    return [warning(message, `Find the partition and its member: millrace group lag ${commandText(group)}`)]
+    return [warning(message, `Find the partition and its member: ${namedCommand('group lag', group)}`)]
   }
   const skew = await findSkew(readsKeys ? client : null, partitions)
   const fix =

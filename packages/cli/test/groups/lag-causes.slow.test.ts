@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { json } from '@millrace/client'
 import type { CheckResult, GroupLag, Skew } from '@millrace/diagnostics'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
@@ -141,7 +142,7 @@ describe.each(['classic', 'consumer'] as const)('with the %s protocol', (protoco
     expect((await millrace('group', 'lag', name)).stdout).toContain('They wait for the next run of this batch job.')
   })
 
-  test('a group has no problem in a topic that its members no longer read', async () => {
+  test('a topic that the members no longer read gets only a warning, until its offsets are deleted', async () => {
     const [name, next] = [`${protocol}-dropped`, `${protocol}-next`]
     await fill(name, ['1', 'secret'])
     await fill(next, ['1'])
@@ -149,6 +150,15 @@ describe.each(['classic', 'consumer'] as const)('with the %s protocol', (protoco
     await using deployed = cluster.client.consumer({ group: name, topics: [next], from: 'earliest', protocol })
     void deployed.run(() => undefined)
     await cluster.stable(name, { members: 1 })
+    const message = `Group ${name} has no member that subscribes to topic ${name}, in which 1 record is unread. Earlier, a member failed with DecodingError at offset 1 of partition 0 of topic ${name}.`
+    expect(await doctor(name)).toMatchObject([{ severity: 'warning', message }])
+    expect(await lag(name)).toMatchObject({ finding: { severity: 'warning', message } })
+
+    const deleteOffsets = (topic: string) => millrace('group', 'delete-offsets', name, '--topic', topic, '--yes')
+    await expect.poll(async () => (await lag(name))?.partitions.map(({ topic }) => topic), WAIT).toContain(next)
+    expect((await deleteOffsets(next)).stderr).toContain('subscribed')
+    expect((await deleteOffsets(name)).stdout).toBe(`Deleted the offsets of group ${name} in topic ${name}.\n`)
+    expect((await deleteOffsets(name)).stderr).toContain('has no offsets in topic')
     expect(await doctor(name)).toEqual([])
     expect(await lag(name)).toMatchObject({ finding: null })
   })
@@ -228,4 +238,24 @@ test('doctor does not clear a group whose lag is unknown', async () => {
   const { stdout } = await run(['doctor', ...connectTo(other)])
   expect(stdout).toContain('The lag of 1 group is unknown')
   expect(stdout).not.toContain('No group has stopped')
+})
+
+test.each(['-b', '--help', '-V'])('the commands of findings can be pasted for the name %s', async (name) => {
+  await fill(name, ['1', 'secret'])
+  const options = { group: name, from: 'earliest', value: json() } as const
+  const paste = async (): Promise<string> => {
+    const [, command] = /: millrace (.*)$/.exec((await doctor(name))[0]?.fix ?? '') ?? []
+    const [first = '', ...words] = execFileSync('bash', ['-c', `printf '%s\\n' ${command}`], { encoding: 'utf8' })
+      .trimEnd()
+      .split('\n')
+    const added = first === 'group' ? [...words.splice(0, 1), '--yes'] : []
+    return (await run([first, ...added, ...connectTo(cluster), ...words])).stdout
+  }
+  await expect(cluster.client.consumer({ ...options, topics: [name] }).run(() => undefined)).rejects.toThrow('decoded')
+  expect(await paste()).toContain('secret')
+  await fill(`next${name}`, ['1'])
+  await using deployed = cluster.client.consumer({ ...options, topics: [`next${name}`] })
+  void deployed.run(() => undefined)
+  await cluster.stable(name, { members: 1 })
+  expect(await paste()).toBe(`Deleted the offsets of group ${name} in topic ${name}.\n`)
 })

@@ -30,6 +30,7 @@ export const FINDING_KINDS = [
   'slow-follower',
   'members-time-out',
   'group-behind',
+  'topic-unread',
   'acl-missing',
   'expires',
   'disk-low',

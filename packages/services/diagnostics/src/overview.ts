@@ -36,14 +36,14 @@ export function buildOverview(
   snapshot: ClusterSnapshot,
   { nowMs, problem }: { readonly nowMs: number } & Pick<ClusterView, 'problem'>,
 ): Overview {
-  const { findings, brokers, topics, groups, takenMs, unknown = null } = snapshot
+  const { findings, brokers, topics, groups, takenMs, unknown = null, isPartial = false } = snapshot
   const [finding = null, ...others] = findings
   const unsure = { fix: null, isHealthy: false, finding: null, others: findings }
   if (problem !== null)
     return { ...unsure, sentence: `The state of the cluster has been unknown since ${timeText(takenMs)} UTC.` }
   const isFresh = nowMs - takenMs <= FRESH_MS
   if (finding !== null) {
-    const isAvailable = isFresh && unknown === null && findings.every(leavesTopicsAvailable)
+    const isAvailable = isFresh && unknown === null && !isPartial && findings.every(leavesTopicsAvailable)
     return {
       sentence: isAvailable ? withAvailability(finding) : finding.message,
       fix: finding.fix,
@@ -55,6 +55,7 @@ export function buildOverview(
   if (unknown !== null) return { ...unsure, sentence: unknown }
   if (!knowsGroups(snapshot)) return { ...unsure, sentence: UNKNOWN_GROUPS }
   if (!isFresh) return { ...unsure, sentence: `No problem was found ${roundedDurationText(nowMs - takenMs)} ago.` }
+  if (isPartial) return { ...unsure, sentence: 'Everything that you can view is healthy.', isHealthy: true }
   const counts = [pluralize(brokers.length, 'broker'), pluralize(topics.size, 'topic'), pluralize(groups.size, 'group')]
   return { ...unsure, sentence: `Healthy: ${counts.join(', ')}.`, isHealthy: true }
 }

@@ -30,6 +30,8 @@ export interface ClusterSnapshot {
   readonly gaps: readonly Gap[]
   /** What keeps the snapshot from showing that all is well, even without findings; null if nothing does. */
   readonly unknown?: string | null
+  /** Whether brokers, topics or groups are left out, because the user may not see them. */
+  readonly isPartial?: boolean
 }
 
 /** Something that could not be read, or that this cluster does not report. */

@@ -118,6 +118,22 @@ describe('the overview', () => {
       others: [],
     })
   })
+
+  it('summarizes warnings and a problem of one kind as a problem, and names that first', () => {
+    const behind = (name: string): Finding => ({
+      kind: 'group-behind',
+      severity: name === 'f' ? 'problem' : 'warning',
+      message: '',
+      brief: '',
+      fix: `Start ${name}.`,
+      subject: { type: 'group', name },
+      sinceMs: null,
+      dueMs: null,
+    })
+    expect(mergeFindings(['a', 'b', 'c', 'd', 'e', 'f'].map(behind))).toMatchObject([
+      { severity: 'problem', message: '6 groups are behind: f, a, b, c, d, ….', fix: 'Start f.' },
+    ])
+  })
 })
 
 describe('a broker', () => {

@@ -3,11 +3,12 @@ import { pluralize, durationText, MillraceError } from '@millrace/base'
 import { retryTopic } from '@millrace/client'
 import type { WaitingRetries } from '@millrace/client/internal'
 import {
+  chooseFinding,
   diagnoseStop,
   type Finding,
   findSkew,
   groupPath,
-  readMarkedStops,
+  readRecordedFindings,
   type GroupLag,
   type GroupRebalances,
   type GroupSummary,
@@ -42,7 +43,7 @@ export interface LagOptions extends ClusterOptions {
 type Completed<T> = T & {
   /** Set only while the group has records waiting to be retried. */
   readonly retries: WaitingRetries | undefined
-  /** Why the group has stopped, or null if it has not. */
+  /** Why the group has stopped or leaves a topic unread, or null. */
   readonly finding: Finding | null
 }
 
@@ -76,14 +77,13 @@ async function completer(
 ): Promise<<T extends GroupSummary>(summary: T) => Completed<T>> {
   const retries = await findRetries(endpoints, names, options)
   const hasBrokers = options.http === undefined && names.length > 0
-  const marked = hasBrokers
-    ? await withClient(options, ({ admin }) => readMarkedStops(admin, new Set(names)))
-    : new Map<string, Finding>()
+  const read = hasBrokers ? await withClient(options, ({ admin }) => readRecordedFindings(admin, new Set(names))) : null
+  if (read?.error) note(`Some groups may have stopped unnoticed: ${displayName(read.error.message)}`)
   return (summary) => {
-    const finding = marked.get(summary.group) ?? diagnoseStop(summary, Date.now())
+    const finding = chooseFinding(read?.findings.get(summary.group) ?? null, diagnoseStop(summary, Date.now()))
     return {
       ...summary,
-      status: finding === null ? summary.status : 'STOP',
+      status: finding?.kind === 'group-failed' ? 'STOP' : summary.status,
       retries: retries.get(summary.group),
       finding,
     }

@@ -85,6 +85,7 @@ export function visibleTo(snapshot: ClusterSnapshot, permissions: Permissions): 
     groups,
     findings: visibleFindings(snapshot, { topics, groups }, permissions),
     gaps: seesCluster ? all : gaps,
+    isPartial: !seesCluster || topics.size < snapshot.topics.size || groups.size < snapshot.groups.size,
   }
 }
 

@@ -42,7 +42,7 @@ const NOTHING = { finding: null, state: null }
 
 test('the headline says whether a group has lag, and whether it has members', () => {
   expect(headline(details({}), NOTHING)).toBe('billing has read all records.')
-  expect(headline(details({ partitions: [topicPartition(0, 1)] }), NOTHING)).toBe(
+  expect(headline(details({ partitions: [topicPartition(0, 1, 300)] }), NOTHING)).toBe(
     'billing is keeping up. 1 record is unread.',
   )
   expect(headline(details({ members: [], partitions: [topicPartition(0, 2)] }), NOTHING)).toBe(
@@ -106,4 +106,15 @@ test('a chart does not take the last known value for the present one', () => {
   const old = () => ({ startMs: NOW_MS - 120_000, stepMs: 60_000, values: [0, 0, Number.NaN] })
   const history = { ...NO_HISTORY, timeLag: old, offsetLag: old }
   expect(groupCharts(details({}), { history, snapshot: snapshot() }).text).not.toContain('now 0')
+})
+
+test('a group is said to keep up only if the age of each unread record is known and low', () => {
+  const earlier = { finding: null, state: group('billing', { unread: 0, behindMs: 0 }) }
+  const old = details({ partitions: [topicPartition(0, 8, 1_440_000)] })
+  expect(headline(old, earlier)).toBe('billing is 24 min behind: it has not read 8 records.')
+  const ageless = details({ partitions: [topicPartition(0, 8)] })
+  expect(headline(ageless, NOTHING)).toBe('billing has not read 8 records.')
+  const elsewhere = { finding: null, state: group('billing', { topics: ['mails'], behindMs: 0 }) }
+  expect(headline(ageless, elsewhere)).toBe('billing has not read 8 records.')
+  expect(headline(ageless, earlier)).toBe('billing is keeping up. 8 records are unread.')
 })

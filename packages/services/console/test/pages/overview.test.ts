@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import type { Newest } from '../../src/pages/overview/newest.ts'
 import { buildView } from '../../src/pages/overview/overview-page.ts'
 import type { PageRequest } from '../../src/pages/page.ts'
+import { visibleTo } from '../../src/visitors/visible.ts'
 import { shop } from '../shop.ts'
 import { broker, finding, group, NO_HISTORY, NOW_MS, series, snapshot, topic } from '../snapshot.ts'
 import { requestFor, textOf } from '../pages.ts'
@@ -68,7 +69,7 @@ test('a note replaces the chart for data that the cluster does not report', () =
 })
 
 test('users who may not see the brokers get no broker charts', () => {
-  const text = read(snapshot({ brokers: [], topics: [topic('orders')] }))
+  const text = read(snapshot({ brokers: [], isPartial: true, topics: [topic('orders')] }))
   expect(text).toMatch(/^Everything that you can view is healthy\./)
   expect(text).not.toContain('Throughput')
 })
@@ -121,4 +122,24 @@ test('the overview has the age of the newest restore point, if the cluster takes
     'restore point has the state of 42 s ago, and does not cover 2 topics',
   )
   expect(read(snapshot({}))).not.toContain('restore point')
+})
+
+test('the overview vouches only for the topics and groups that the user may see', () => {
+  const risk = finding({ kind: 'group-failed', severity: 'problem', subject: { type: 'group', name: 'billing' } })
+  const headlineOf = (topics: readonly ReturnType<typeof topic>[], groups: readonly string[]): string => {
+    const whole = snapshot({ topics, groups: [group('billing')], findings: [risk] })
+    return read(visibleTo(whole, { topics: new Set(['orders']), groups: new Set(groups), seesCluster: true }))
+  }
+  expect(headlineOf([topic('orders')], [])).toMatch(/^Everything that you can view is healthy/)
+  const single = finding({ subject: { type: 'topic', name: 'orders' } })
+  const offline = finding({ kind: 'no-leader', severity: 'problem', subject: { type: 'topic', name: 'secret' } })
+  const whole = snapshot({ topics: [topic('orders', { risk: single }), topic('secret', { risk: offline })] })
+  const seen = visibleTo(whole, { topics: new Set(['orders']), groups: new Set(), seesCluster: false })
+  expect(read(seen)).toMatch(/^Topic promo-codes has only one replica/)
+})
+
+test('the findings beyond the first few are a link away', () => {
+  const findings = Array.from({ length: 9 }, (_, at) => finding({ message: `Finding ${at}.` }))
+  expect(shown(snapshot({ findings }))).toContain('<a href="/?findings=all">And 2 more</a>')
+  expect(read(snapshot({ findings }), { query: { findings: 'all' } })).toContain('Finding 8.')
 })

@@ -1,6 +1,8 @@
-import { commandText, pluralize, roundedDurationText } from '@millrace/base'
+import { pluralize, roundedDurationText } from '@millrace/base'
+import { namedCommand } from '@millrace/operations/internal'
 import type { Finding } from '../finding.ts'
-import type { GroupState, LostMember } from '../snapshot.ts'
+import type { GroupState, LostMember, TopicLag } from '../snapshot.ts'
+import { diagnoseUnsubscribed, type MarkedOffset } from './stopped-groups.ts'
 
 const MINUTE_MS = 60_000
 /** A group that has lag but commits nothing for this long is stuck. */
@@ -30,6 +32,10 @@ export interface GroupFacts extends Pick<GroupState, 'name' | 'members' | 'unrea
    */
   readonly isShare?: boolean
   readonly positions: readonly Position[]
+  /** The unread records in topics for which the group has offsets, but to which no member subscribes. */
+  readonly unsubscribed?: readonly TopicLag[]
+  /** The committed offsets that have a stop mark. */
+  readonly marked?: readonly MarkedOffset[]
   /** The recent growth of the lag in records, negative if the group is catching up. Null if unknown. */
   readonly unreadGrowth: number | null
   /**
@@ -65,6 +71,15 @@ export interface Diagnosis {
 
 /** Whether a group falls behind, and why. */
 export function diagnoseGroup(group: GroupFacts, nowMs: number): Diagnosis {
+  const { name, unsubscribed = [], marked = [] } = group
+  const { finding, because } = diagnoseLag(group, nowMs)
+  const waiting = unsubscribed.filter(
+    ({ topic, behindMs }) => behindMs >= RESTART_MS || marked.some((offset) => offset.topic === topic),
+  )
+  return { finding: finding ?? diagnoseUnsubscribed(name, waiting, marked), because }
+}
+
+function diagnoseLag(group: GroupFacts, nowMs: number): Diagnosis {
   if (group.failure) return { finding: group.failure, because: group.failure.brief }
   if (group.unread === null || group.unread === 0) return { finding: timeoutFinding(group), because: null }
   // A group whose consumer is killed and restarted again and again is empty most of the time, but still stuck.
@@ -128,7 +143,7 @@ function stuckFinding(group: GroupFacts, stalled: readonly Position[], nowMs: nu
     severity: 'problem',
     message: `${start}: the consumer of ${location} has committed nothing past offset ${offset}.${others}`,
     brief: 'is stuck',
-    fix: `Inspect the application log, and the records from there on: millrace consume ${commandText(topic)} --partition ${partition} --from offset:${offset} --count 10`,
+    fix: `Inspect the application log, and the records from there on: ${namedCommand('consume', topic, `--partition ${partition} --from offset:${offset} --count 10`)}`,
     subject: { type: 'group', name: group.name, topic, partition, offset },
     sinceMs,
   }

@@ -34,6 +34,7 @@ const TOGETHER: Readonly<Partial<Record<FindingKind, readonly [what: string, mes
   'group-stands-still': ['group', 'are stuck'],
   'retries-waiting': ['group', 'have records waiting for a retry, because consecutive records have failed'],
   'group-behind': ['group', 'are behind'],
+  'topic-unread': ['group', 'have unread records in topics to which none of their members subscribes'],
   'members-time-out': ['group', 'have members that time out'],
 }
 
@@ -51,9 +52,9 @@ export function findingsAbout({ topics, groups }: Pick<ClusterSnapshot, 'topics'
   return rankFindings([...single, ...mergeFindings(merged)])
 }
 
-/** Merges numerous findings of the same kind into a summary that names the first few subjects. */
+/** Merges numerous findings of the same kind into a summary, which has the severity and the fix of the worst. */
 export function mergeFindings(findings: readonly Finding[]): readonly Finding[] {
-  return [...Map.groupBy(findings, ({ kind }) => kind)].flatMap(([kind, same]): readonly Finding[] => {
+  return [...Map.groupBy(rankFindings(findings), ({ kind }) => kind)].flatMap(([kind, same]): readonly Finding[] => {
     const [first] = same
     const words = TOGETHER[kind]
     if (first === undefined || words === undefined || same.length <= MAX_OF_A_KIND) return same

@@ -1,14 +1,18 @@
-import { commandText, FINISHED_REASON, pluralize, roundedDurationText } from '@millrace/base'
+import { FINISHED_REASON, pluralize, roundedDurationText } from '@millrace/base'
 import type { CommittedOffset } from '@millrace/client'
 import { type FailedRecords, readStopMark } from '@millrace/client/internal'
+import { namedCommand, optionText } from '@millrace/operations/internal'
 import type { Finding } from '../finding.ts'
 import type { GroupSummary, RebalanceCause } from '../node-groups.ts'
+import type { TopicLag } from '../snapshot.ts'
 
 const DEPARTURES: Readonly<Record<string, string>> = {
   removed: 'was removed',
   'session-timeout': 'sent no more heartbeats',
   'rebalance-timeout': 'did not rejoin in time',
 }
+
+export type MarkedOffset = Pick<CommittedOffset, 'topic' | 'partition' | 'metadata'>
 
 /** Why a group has stopped. */
 interface Failure {
@@ -27,8 +31,43 @@ interface Failure {
  */
 export function diagnoseStopMarks(
   { group, members }: { readonly group: string; readonly members: number | null },
-  offsets: readonly Pick<CommittedOffset, 'topic' | 'partition' | 'metadata'>[],
+  offsets: readonly MarkedOffset[],
 ): Finding | null {
+  const failure = lastFailure(offsets, members)
+  return failure === undefined ? null : failureFinding(group, failure)
+}
+
+/**
+ * Reports the topic with the most unread records among those to which no member subscribes. Its consumer may have died
+ * while the group's other members read other topics, or may have been retired. Nothing records which, so this is a
+ * warning that says only what is observed.
+ */
+export function diagnoseUnsubscribed(
+  group: string,
+  topics: readonly Pick<TopicLag, 'topic' | 'unread'>[],
+  offsets: readonly MarkedOffset[],
+): Finding | null {
+  const [worst] = topics.toSorted((a, b) => b.unread - a.unread)
+  if (worst === undefined || worst.unread === 0) return null
+  const { topic, unread } = worst
+  const failure = lastFailure(
+    offsets.filter((offset) => offset.topic === topic),
+    0,
+  )
+  const last = failure === undefined ? '' : ` Earlier, ${failureText(failure)}.`
+  return {
+    kind: 'topic-unread',
+    severity: 'warning',
+    message: `Group ${group} has no member that subscribes to topic ${topic}, in which ${pluralize(unread, 'record is', 'records are')} unread.${last}`,
+    brief: 'has unread records in a topic without a subscriber',
+    fix: `Start a consumer of that topic. If the group no longer needs it, delete its offsets: ${namedCommand('group delete-offsets', group, optionText('topic', topic))}`,
+    subject: { type: 'group', name: group, topic },
+    sinceMs: null,
+    dueMs: null,
+  }
+}
+
+function lastFailure(offsets: readonly MarkedOffset[], members: number | null): Failure | undefined {
   const failures = offsets.flatMap(({ topic, partition, metadata }): Failure | [] => {
     const mark = readStopMark(metadata)
     if (mark === null) return []
@@ -38,19 +77,22 @@ export function diagnoseStopMarks(
     const records = span && { topic, partition, offset: span.first, lastOffset: span.last }
     return { error, records, times, sinceMs, member: 'a member' }
   })
-  const [last] = failures.toSorted((a, b) => (b.sinceMs ?? 0) - (a.sinceMs ?? 0))
-  return last === undefined ? null : failureFinding(group, last)
+  return failures.toSorted((a, b) => (b.sinceMs ?? 0) - (a.sinceMs ?? 0))[0]
 }
 
-function failureFinding(group: string, { error, records, times, sinceMs, member }: Failure): Finding {
-  const what = error === null ? 'left its loop' : `failed with ${error}`
+function failureText({ member, error, records }: Failure): string {
+  return `${member} ${error === null ? 'left its loop' : `failed with ${error}`}${recordsText(records)}`
+}
+
+function failureFinding(group: string, failure: Failure): Finding {
+  const { error, records, times, sinceMs } = failure
   const again = times === 1 ? '' : ` That has happened ${times} times in a row.`
   const why = error === null ? ' The loop ended with an exception or a break before it had finished.' : ''
   const { lastOffset = records?.offset, ...position } = records ?? {}
   return {
     kind: 'group-failed',
     severity: 'problem',
-    message: `Group ${group} has stopped: ${member} ${what}${recordsText(records)}.${again}${why}`,
+    message: `Group ${group} has stopped: ${failureText(failure)}.${again}${why}`,
     brief: error === null ? 'stops at the same offset again and again' : 'has stopped after an error',
     fix: records === null ? 'Read the application log, and start the consumers again.' : inspectFix(records),
     subject: {
@@ -62,6 +104,17 @@ function failureFinding(group: string, { error, records, times, sinceMs, member 
     sinceMs,
     dueMs: null,
   }
+}
+
+/**
+ * Chooses between what a group's offsets show and what its coordinator reports. The offsets win, unless the coordinator
+ * knows of a failure in a topic for which they have no stop mark.
+ */
+export function chooseFinding(recorded: Finding | null, reported: Finding | null): Finding | null {
+  if (recorded === null || reported?.kind !== 'group-failed') return recorded ?? reported
+  const topic = recorded.subject?.topic
+  const namesRecord = recorded.kind === 'group-failed' && topic !== undefined
+  return namesRecord || reported.subject?.topic === topic ? recorded : reported
 }
 
 /** Whether the group is a batch job that ended normally, so that new records are expected to wait for its next run. */
@@ -86,8 +139,11 @@ export function diagnoseStop(summary: GroupSummary, nowMs: number): Finding | nu
       sinceMs,
       member: memberText(cause),
     })
+  // A coordinator that did not see the members leave counts the time only from its own start.
   const empty =
-    sinceMs === null ? 'no members' : `had no members for ${roundedDurationText(Math.max(0, nowMs - sinceMs))}`
+    sinceMs === null || cause === null
+      ? 'no members'
+      : `had no members for ${roundedDurationText(Math.max(0, nowMs - sinceMs))}`
   return {
     subject: { type: 'group', name: group },
     sinceMs,
@@ -115,7 +171,7 @@ function recordsText(records: FailedRecords | null): string {
 
 function inspectFix({ topic, partition, offset, lastOffset = offset }: FailedRecords): string {
   const what = lastOffset === offset ? 'the record and the application log' : 'the application log to find the record'
-  return `Inspect ${what}: millrace consume ${commandText(topic)} --partition ${partition} --from offset:${offset} --count ${lastOffset - offset + 1}`
+  return `Inspect ${what}: ${namedCommand('consume', topic, `--partition ${partition} --from offset:${offset} --count ${lastOffset - offset + 1}`)}`
 }
 
 function departureText(cause: RebalanceCause | null): string {

@@ -3,10 +3,10 @@ import type { CommittedOffset, FirstRecord, GroupListing, ShareOffset } from '@m
 import { readStopMark, type WaitingRetries } from '@millrace/client/internal'
 import type { Finding } from '../finding.ts'
 import type { GroupFacts, Position, Timeouts } from '../judge/groups.ts'
-import { diagnoseStopMarks } from '../judge/stopped-groups.ts'
+import { chooseFinding, diagnoseStopMarks } from '../judge/stopped-groups.ts'
 import type { GroupState, LostMember, TopicLag } from '../snapshot.ts'
 import { Samples } from './samples.ts'
-import { stillRead, type Subscription } from './subscriptions.ts'
+import { isRead, stillRead, type Subscription } from './subscriptions.ts'
 import type { TopicTracker } from './topic-tracker.ts'
 
 const MINUTE_MS = 60_000
@@ -76,8 +76,8 @@ export class GroupTracker {
   private withoutEnd = new Set<string>()
   /** The committed offsets that have a stop mark. */
   private marked: readonly CommittedOffset[] = []
-  private unread: number | null = null
   private behindMs: number | null = null
+  /** The lag of every topic, also of those to which no member subscribes. */
   private lagByTopic: readonly TopicLag[] = []
   private emptySinceMs: number | null = null
   private lastMemberMs: number | null = null
@@ -104,6 +104,16 @@ export class GroupTracker {
 
   private get subscription(): Subscription {
     return this.members === 0 ? null : (this.membership?.subscription ?? null)
+  }
+
+  /** The positions in the topics that the members subscribe to, or null if the offsets are unknown. */
+  private get read(): readonly TrackedPosition[] | null {
+    return this.positions && stillRead([...this.positions.values()], this.subscription)
+  }
+
+  private get unread(): number | null {
+    const { read } = this
+    return read && sum(read.map(({ unread }) => unread))
   }
 
   /** Whether the offsets of the group and the ends of their partitions are known. */
@@ -139,8 +149,6 @@ export class GroupTracker {
       checkAtMs,
       timestamp: timestamp ?? null,
     })
-    this.unread = (this.unread ?? 0) - position.unread + unread
-    this.unreadSamples.add(atMs, this.ofAll(this.unread))
   }
 
   recordMembership(membership: GroupMembership, atMs: number): void {
@@ -151,15 +159,15 @@ export class GroupTracker {
   }
 
   /** Records the committed offsets; null if they cannot be read. */
-  recordOffsets(all: readonly GroupOffset[] | null, topics: ReadonlyMap<string, TopicTracker>, atMs: number): void {
-    const offsets = all && stillRead(all, this.subscription)
+  recordOffsets(offsets: readonly GroupOffset[] | null, topics: ReadonlyMap<string, TopicTracker>, atMs: number): void {
     const positions = new Map<string, TrackedPosition>()
     this.withoutEnd = new Set()
     for (const offset of offsets ?? []) {
       const tracker = topics.get(offset.topic)
       const position = tracker === undefined ? null : this.toPosition(offset, tracker, atMs)
       if (position !== null) positions.set(partitionKey(position), position)
-      else if (tracker !== undefined && hasPartition(tracker, offset.partition)) this.withoutEnd.add(offset.topic)
+      else if (hasPartition(tracker, offset.partition) && isRead(offset, this.subscription))
+        this.withoutEnd.add(offset.topic)
     }
     this.positions = offsets === null ? null : positions
     if (
@@ -172,12 +180,14 @@ export class GroupTracker {
       'metadata' in offset && readStopMark(offset.metadata) !== null
     this.marked = offsets?.filter(hasMark) ?? this.marked
     this.lastPositions = this.positions ?? this.lastPositions
-    this.unread = offsets === null ? null : sum([...positions.values()].map(({ unread }) => unread))
-    this.trend(atMs)
-    this.unreadSamples.add(atMs, this.ofAll(this.unread))
   }
 
-  /** Computes the age of the first unread record. */
+  /** Whether one of these offsets is in a topic to which no member was last known to subscribe. */
+  hasUnsubscribed(offsets: readonly GroupOffset[]): boolean {
+    return offsets.some((offset) => !isRead(offset, this.subscription))
+  }
+
+  /** Computes the age of the first unread record, and adds the lag to the history. */
   updateTimeLag(topics: ReadonlyMap<string, TopicTracker>, atMs: number): void {
     const byTopic = Map.groupBy(this.lagging, ({ topic }) => topic)
     this.lagByTopic = Array.from(byTopic, ([topic, positions]) => ({
@@ -188,7 +198,10 @@ export class GroupTracker {
         return Math.max(oldest, atMs - writtenMs)
       }, 0),
     }))
-    this.behindMs = this.positions === null ? null : Math.max(0, ...this.lagByTopic.map(({ behindMs }) => behindMs))
+    const ages = stillRead(this.lagByTopic, this.subscription).map(({ behindMs }) => behindMs)
+    this.behindMs = this.positions === null ? null : Math.max(0, ...ages)
+    this.trend(atMs)
+    this.unreadSamples.add(atMs, this.ofAll(this.unread))
     this.behindSamples.add(atMs, this.ofAll(this.behindMs))
   }
 
@@ -204,8 +217,8 @@ export class GroupTracker {
       topics: this.topics(),
       unread: this.ofAll(this.unread),
       behindMs: this.ofAll(this.behindMs),
-      lagByTopic: this.lagByTopic,
-      hasNoOffsets: this.isLagKnown && this.positions?.size === 0,
+      lagByTopic: stillRead(this.lagByTopic, this.subscription),
+      hasNoOffsets: this.isLagKnown && this.read?.length === 0,
       lostMember: this.lostMember ?? undefined,
       because,
       retries: this.retries,
@@ -214,26 +227,30 @@ export class GroupTracker {
 
   /** Returns the group's topics, sorted by name. */
   topics(): readonly string[] {
-    const known = Array.from(this.positions?.values() ?? [], ({ topic }) => topic)
+    const known = (this.read ?? []).map(({ topic }) => topic)
     return [...new Set([...known, ...this.withoutEnd])].toSorted()
   }
 
   toFacts(): GroupFacts {
+    const { subscription, marked, members } = this
     const topic = this.failure?.subject?.topic
-    const failure = topic !== undefined && this.subscription?.has(topic) === false ? null : this.failure
+    const failure = topic === undefined || isRead({ topic }, subscription) ? this.failure : null
+    const recorded = diagnoseStopMarks({ group: this.listing.groupId, members }, stillRead(marked, subscription))
     return {
       name: this.listing.groupId,
       isShare: this.isShare,
-      members: this.members,
+      members,
       unread: this.unread,
       behindMs: this.behindMs,
-      positions: this.lagging,
+      positions: stillRead(this.lagging, subscription),
+      unsubscribed: this.lagByTopic.filter((lag) => !isRead(lag, subscription)),
+      marked,
       unreadGrowth: this.growth,
       emptySinceMs: this.emptySinceMs,
       lastMemberMs: this.lastMemberMs,
       lastCommitMs: this.lastCommitMs,
       lostMember: this.lostMember,
-      failure: diagnoseStopMarks({ group: this.listing.groupId, members: this.members }, this.marked) ?? failure,
+      failure: chooseFinding(recorded, failure),
       hasFinished: this.hasFinished,
       // A worker group's timeouts are reported by whoever knows the names of its workers.
       timeouts: this.listing.protocolType === 'connect' ? null : this.timeouts,
@@ -245,7 +262,7 @@ export class GroupTracker {
    * incomplete because some end offsets are unknown.
    */
   private ofAll(value: number | null): number | null {
-    return this.isLagKnown && this.positions?.size !== 0 ? value : null
+    return this.isLagKnown && this.read?.length !== 0 ? value : null
   }
 
   private toPosition(committed: GroupOffset, tracker: TopicTracker, atMs: number): TrackedPosition | null {
@@ -289,8 +306,8 @@ function since(knownMs: number | null, atMs: number): number {
   return Math.min(knownMs ?? atMs, atMs)
 }
 
-function hasPartition({ ends, metadata }: TopicTracker, partition: number): boolean {
-  return partition < ends.length || partition < metadata.partitions.length
+function hasPartition(topic: TopicTracker | undefined, partition: number): boolean {
+  return topic !== undefined && partition < Math.max(topic.ends.length, topic.metadata.partitions.length)
 }
 
 const TYPES = ['classic', 'consumer', 'share', 'streams'] as const

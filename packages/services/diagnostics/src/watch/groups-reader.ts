@@ -50,12 +50,13 @@ export class GroupsReader {
 
   async refresh(context: RefreshContext, topics: Topics): Promise<void> {
     const listed = await context.gaps.capture('Groups', () => context.admin.groups.list(context.limits))
-    if (listed === null) return
+    if (listed === null) return this.forgetOffsets(context, topics)
     this.updateGroups(listed)
     await this.memberships.runIfDue(context.world, async () => {
       await context.gaps.capture('Members of groups', () => this.readMemberships(context))
     })
-    await context.gaps.capture('Offsets of groups', () => this.readOffsets(context, topics))
+    const read = await context.gaps.capture('Offsets of groups', () => this.readOffsets(context, topics))
+    if (read === null) this.forgetOffsets(context, topics)
     await this.stops.runIfDue(context.world, () => this.readStops(context))
     this.waiting = (await context.gaps.capture('Missing topics', () => this.readWaiting(context, topics))) ?? []
     const retries = await readRetries(
@@ -108,6 +109,14 @@ export class GroupsReader {
     )
   }
 
+  /** Makes the lag of all groups unknown, so that no page shows an earlier one as current. */
+  private forgetOffsets({ world }: RefreshContext, topics: Topics): void {
+    for (const tracker of this.trackers.values()) {
+      tracker.recordOffsets(null, topics, world.wallMs())
+      tracker.updateTimeLag(topics, world.wallMs())
+    }
+  }
+
   private updateGroups(listed: readonly GroupListing[]): void {
     const found = new Map<string, GroupTracker>()
     for (const listing of listed) {
@@ -123,28 +132,12 @@ export class GroupsReader {
     this.trackers = found
   }
 
-  private async readMemberships({ admin, gaps, limits, slices, world }: RefreshContext): Promise<void> {
+  private async readMemberships(context: RefreshContext): Promise<void> {
+    const { gaps, slices } = context
     let refusal: string | null = null
     const described = [...this.trackers.values()].filter(({ listing }) => DESCRIBED.has(listing.type))
     for (const chunk of toChunks(described, GROUPS)) {
-      const ids = chunk.map(({ listing }) => listing.groupId)
-      const found = await partialResults(
-        admin.groups.describe(ids, { ...limits, subscriptions: true }),
-        (error) => (refusal ??= sentence(error.message)),
-      )
-      for (const [at, tracker] of chunk.entries()) {
-        const group = found[at] ?? null
-        if (group !== null)
-          tracker.recordMembership(
-            {
-              members: group.members.length,
-              coordinator: group.coordinator.id,
-              topics: neededTopics(group),
-              subscription: subscriptionOf(group),
-            },
-            world.wallMs(),
-          )
-      }
+      await describeMembers(context, chunk, (error) => (refusal ??= sentence(error.message)))
       await slices.yieldNow()
     }
     gaps.set('Members of some groups', refusal)
@@ -188,6 +181,9 @@ export class GroupsReader {
         groups.offsetsOfAll(ids, limits),
         (error) => (refusal ??= sentence(error.message)),
       )
+      // A subscription can be a minute old, which is too old to say that nobody reads a topic.
+      const doubtful = chunk.filter((tracker, at) => tracker.hasUnsubscribed(found[at] ?? []))
+      if (doubtful.length > 0) await describeMembers(context, doubtful, () => undefined)
       await slices.yieldNow()
       for (const [at, tracker] of chunk.entries()) {
         tracker.recordOffsets(found[at] ?? null, topics, world.wallMs())
@@ -233,6 +229,21 @@ export class GroupsReader {
       await slices.yieldNow()
     }
     for (const { topic, partition, marks } of partitions) topics.get(topic)?.offsetHistory(partition).addOlder(marks)
+  }
+}
+
+async function describeMembers(
+  { admin, limits, world }: RefreshContext,
+  trackers: readonly GroupTracker[],
+  refused: (error: Error) => void,
+): Promise<void> {
+  const ids = trackers.map(({ listing }) => listing.groupId)
+  const found = await partialResults(admin.groups.describe(ids, { ...limits, subscriptions: true }), refused)
+  for (const [at, group] of found.entries()) {
+    if (group === null) continue
+    const { members, coordinator } = group
+    const topics = { topics: neededTopics(group), subscription: subscriptionOf(group) }
+    trackers[at]?.recordMembership({ members: members.length, coordinator: coordinator.id, ...topics }, world.wallMs())
   }
 }
 

@@ -2,7 +2,7 @@ import type { Admin, GroupDescription } from '@millrace/client'
 
 /**
  * The topics that a group reads now, or null if that is unknown, as without members or during a rebalance. A group
- * keeps its offsets of other topics until they expire, but their lag and their stop marks are no longer a problem.
+ * keeps its offsets of other topics until they expire, but what is unread there does not count as its lag.
  */
 export type Subscription = ReadonlySet<string> | null
 
@@ -20,6 +20,11 @@ export function subscriptionOf({ state, members }: GroupDescription): Subscripti
 export async function readSubscription(admin: Admin, group: string): Promise<Subscription> {
   const [found] = await admin.groups.describe([group], { subscriptions: true }).catch(() => [])
   return found ? subscriptionOf(found) : null
+}
+
+/** Whether a group reads a topic, as far as is known. */
+export function isRead({ topic }: { readonly topic: string }, subscription: Subscription): boolean {
+  return subscription?.has(topic) ?? true
 }
 
 /** Leaves out the partitions of topics that a group is known not to read. */

@@ -155,12 +155,13 @@ async function brokerStates(
   return brokers.map(({ id, host, port, rack, fenced }) => {
     const { directories, usedBytes, totalBytes, growthBytesPerHour, fullAtMs, writtenPerSecond, readPerSecond } =
       trackers.get(id) ?? new BrokerTracker()
+    const isRunning = !fenced && !silent.has(id)
     return {
       id,
       rack,
       host,
       port,
-      isRunning: !fenced && !silent.has(id),
+      isRunning,
       isSilent: silent.has(id),
       isCordoned: trackers.get(id)?.isCordoned ?? false,
       demotion: health?.brokers.find((broker) => broker.id === id)?.demotion ?? undefined,
@@ -170,8 +171,8 @@ async function brokerStates(
       totalBytes,
       growthBytesPerHour,
       fullAtMs,
-      writtenPerSecond,
-      readPerSecond,
+      writtenPerSecond: isRunning ? writtenPerSecond : null,
+      readPerSecond: isRunning ? readPerSecond : null,
     }
   })
 }

@@ -1,5 +1,7 @@
 import type { TopicMetadata } from '@millrace/client'
 import { expect, it } from 'vitest'
+import { diagnoseGroup } from '../../src/judge/groups.ts'
+import type { GroupTracker } from '../../src/watch/group-tracker.ts'
 import { GroupsReader } from '../../src/watch/groups-reader.ts'
 import { Gaps, type RefreshContext } from '../../src/watch/refresh-context.ts'
 import { TopicTracker } from '../../src/watch/topic-tracker.ts'
@@ -64,4 +66,51 @@ it('a group that stays at remote offsets gets its age from a slow bucket, and it
   for (; nowMs < NOW + 3_600_000; nowMs += 300_000) await reader.refresh(context, new Map([['t', tracker]]))
   const aged = partitions.filter(({ partition }) => tracker.offsetHistory(partition).hasOlder)
   expect([aged.length, fetched]).toEqual([400, 400])
+})
+
+/** A group that has read 5 of the 100 records of topic `t`, which are an hour old. */
+function lagging() {
+  const cluster = { subscription: ['t'], failing: '' }
+  const answer = async <T>(call: string, value: T): Promise<T> =>
+    call === cluster.failing ? Promise.reject(new Error('timed out')) : value
+  const admin = {
+    groups: {
+      list: () => answer('list', [{ groupId: 'g', state: 'Stable', type: 'consumer', protocolType: 'consumer' }]),
+      describe: async () => {
+        const members = [{ subscription: cluster.subscription, assignment: [] }]
+        return [{ state: 'Stable', protocolType: 'consumer', coordinator: { id: 1 }, members }]
+      },
+      offsetsOfAll: () => answer('offsets', [[{ topic: 't', partition: 0, offset: 5, metadata: '' }]]),
+    },
+    firstRecords: async (asked: readonly unknown[]) =>
+      asked.map(() => ({ offset: 5, state: 'found', timestamp: NOW - 3_600_000 })),
+  }
+  const slices = { maybeYield: async () => undefined, yieldNow: async () => undefined }
+  const world = { now: () => 0, wallMs: () => NOW }
+  const context = { admin, gaps: new Gaps(), slices, world } as unknown as RefreshContext
+  const topic = new TopicTracker({ name: 't', topicId: 'one', partitions: [{}] } as unknown as TopicMetadata)
+  topic.recordEnds([100], NOW)
+  const reader = new GroupsReader(null)
+  const read = async () => {
+    await reader.refresh(context, new Map([['t', topic]]))
+    const tracker = reader.trackers.get('g') as GroupTracker
+    return { ...tracker.state(null), ...diagnoseGroup(tracker.toFacts(), NOW) }
+  }
+  return { cluster, read }
+}
+
+it.each(['list', 'offsets'])('the lag of groups is unknown while the request for their %s fails', async (failing) => {
+  const { cluster, read } = lagging()
+  expect(await read()).toMatchObject({ unread: 95, behindMs: 3_600_000 })
+  cluster.failing = failing
+  expect(await read()).toMatchObject({ unread: null, behindMs: null })
+})
+
+it('unread records in a topic without a subscriber are a warning but no lag, until a member subscribes', async () => {
+  const { cluster, read } = lagging()
+  cluster.subscription = ['other']
+  const message = 'Group g has no member that subscribes to topic t, in which 95 records are unread.'
+  expect(await read()).toMatchObject({ unread: null, finding: { severity: 'warning', message } })
+  cluster.subscription = ['other', 't']
+  expect(await read()).toMatchObject({ unread: 95, finding: { kind: 'group-behind' } })
 })

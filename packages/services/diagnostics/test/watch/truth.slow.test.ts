@@ -49,6 +49,8 @@ class Trial implements AsyncDisposable {
   private groups = 0
   /** A group that has unread records and no members. */
   private abandoned: string | null = null
+  /** A topic with unread records to which the members of its group no longer subscribe. */
+  private dropped: { readonly group: string; readonly topic: string } | null = null
   private readonly running = new Map<string, GroupConsumer>()
 
   constructor(cluster: TestCluster, draw: Draw) {
@@ -109,6 +111,8 @@ class Trial implements AsyncDisposable {
     else await (await this.startConsumer(group, ['audits', 'quiet'])).close()
     this.running.set(group, await this.startConsumer(group, ['quiet']))
     await this.sendOld('audits')
+    this.dropped = { group, topic: hasFailed ? 'orders' : 'audits' }
+    this.faultMs ??= Date.now()
   }
 
   private async startConsumer(group: string, topics: readonly string[]): Promise<GroupConsumer> {
@@ -155,6 +159,10 @@ class Trial implements AsyncDisposable {
     this.failed = null
     if (this.abandoned !== null) await this.cluster.client.admin.groups.delete(this.abandoned)
     this.abandoned = null
+    const { dropped } = this
+    if (dropped !== null)
+      await this.cluster.client.admin.groups.deleteOffsets(dropped.group, [{ topic: dropped.topic, partition: 0 }])
+    this.dropped = null
   }
 
   /** Watches until a snapshot from after the last step shows the truth, and notes each lie on the way. */
@@ -185,6 +193,11 @@ class Trial implements AsyncDisposable {
     const partitions = [...topics.values()].flatMap((topic) => topic.partitions)
     if (partitions.some(({ leader, isr }) => [leader ?? -1, ...isr].some((id) => this.dead.has(id))))
       return 'that the replicas of dead brokers are out of sync'
+    if (
+      this.dropped !== null &&
+      (kinds.join() !== 'topic-unread' || findings[0]?.subject?.topic !== this.dropped.topic)
+    )
+      return `only that a topic has no subscriber, but "${sentence}"`
     if (this.abandoned !== null && !findings.some(({ subject }) => subject?.name === this.abandoned))
       return `that a group has no members, but "${sentence}"`
     if (

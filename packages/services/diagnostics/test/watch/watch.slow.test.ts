@@ -75,11 +75,7 @@ describe('a watch', () => {
     await cluster.client.admin.groups.alterOffsets('g', [{ topic: 't', partition: 0, offset: 0 }])
     const watch = watching(cluster)
     await expect.poll(() => watch.snapshot?.groups.get('g')?.unread).toBe(2)
-    const behindMs = watch.snapshot?.groups.get('g')?.behindMs ?? 0
-    // The record is 30 hours old. The watch's nearest timestamp lookups go back 24 and 72 hours, so the estimate must
-    // lie between those.
-    expect(behindMs / HOUR_MS).toBeGreaterThanOrEqual(24)
-    expect(behindMs / HOUR_MS).toBeLessThan(72)
+    expect((watch.snapshot?.groups.get('g')?.behindMs ?? 0) / HOUR_MS).toBeCloseTo(30, 1)
   })
 
   it('does not count a transaction marker as an unread record', async () => {

@@ -1,5 +1,6 @@
 import { pluralize, countText, durationText, html, type Markup, momentText } from '@millrace/base'
 import { type Finding, type GroupState, skewText, waitingRetriesText } from '@millrace/diagnostics'
+import { fixText } from '../overview/finding-line.ts'
 import type { GroupDetails, GroupPartition } from './group-reading.ts'
 import { isTimeout } from './rebalances.ts'
 
@@ -18,9 +19,9 @@ export function headline(group: GroupDetails, { finding, state }: GroupDiagnosis
   const { name, members, partitions, retries } = group
   const [read, notRead] = group.isShare ? ['finished', 'unfinished'] : ['read', 'unread']
   if (finding !== null) return finding.message.split(/(?<=[.!?]) (?=[A-Z])/)[0] ?? finding.message
-  const behindMs = state?.behindMs ?? 0
+  const behindMs = timeLag(group, state)
   const lost = partitions.filter(({ offset, end }) => offset !== null && end === null).length
-  if (lost > 0 && behindMs < BEHIND_MS)
+  if (lost > 0 && (behindMs ?? 0) < BEHIND_MS)
     return `The lag of ${name} is unknown: ${pluralize(lost, 'partition')} ${lost === 1 ? 'is' : 'are'} deleted or without a leader.`
   const known = partitions.flatMap(({ lag }) => lag ?? [])
   const unread = known.reduce((sum, lag) => sum + lag, 0)
@@ -39,9 +40,22 @@ export function headline(group: GroupDetails, { finding, state }: GroupDiagnosis
       ? `${name} has no members. It has ${read} all records.`
       : `${name} has no members, and ${pluralize(unread, 'record')} ${unread === 1 ? 'waits' : 'wait'} for it.`
   if (unread === 0) return `${name} has ${read} all records.`
+  if (behindMs === null) return `${name} has not ${read} ${pluralize(unread, 'record')}.`
   return behindMs >= BEHIND_MS
     ? `${name} is ${durationText(behindMs)} behind: it has not ${read} ${pluralize(unread, 'record')}.`
     : `${name} is keeping up. ${pluralize(unread, 'record')} ${unread === 1 ? 'is' : 'are'} ${notRead}.`
+}
+
+/**
+ * Returns the age of the oldest unread record, or null if it is unknown. Apache Kafka reports no ages, so the
+ * snapshot's estimate stands in for the topics that it covers.
+ */
+function timeLag({ partitions }: GroupDetails, state: GroupState | null): number | null {
+  const ages = partitions
+    .filter(({ lag }) => (lag ?? 0) > 0)
+    .map(({ topic, behindMs }) => behindMs ?? (state?.topics.includes(topic) === true ? state.behindMs : null))
+  const oldest = ages.reduce<number>((max, age) => Math.max(max, age ?? 0), 0)
+  return oldest < BEHIND_MS && ages.includes(null) ? null : oldest
 }
 
 /**
@@ -59,10 +73,10 @@ export function renderExplanation(group: GroupDetails, { finding, state }: Group
     timeoutsText(group, nowMs),
     group.skew ? skewText(group.skew) : '',
     othersText(group.partitions),
-    finding?.fix ?? '',
+    finding?.fix ? fixText(finding.fix) : '',
     finding === null && group.members.length > 0 ? causeText(state?.because ?? '') : '',
   ]
-  return html`${parts.filter((part) => part !== '').map((part) => `${part} `)}`
+  return html`${parts.filter((part) => part !== '').map((part) => html`${part} `)}`
 }
 
 function timeoutsText({ rebalances }: GroupDetails, nowMs: number): string {

@@ -45,7 +45,7 @@ export function buildView(newest: Newest, request: PageRequest): PageView {
         <h1>${headline}</h1>
         ${finding !== null && renderExplanation(overview, finding)}
       </section>
-      ${others.length > 0 && alsoPart(others, nowMs)} ${waitingNote(newest.deadLetters ?? [])}
+      ${others.length > 0 && alsoPart(others, request)} ${waitingNote(newest.deadLetters ?? [])}
       ${snapshot.brokers.length > 0 && runningNote(jobOf(request.cluster))}
       ${snapshot.brokers.length > 0 && clusterPart(newest, request)}
       <div class="cols">
@@ -66,11 +66,9 @@ export function buildView(newest: Newest, request: PageRequest): PageView {
   }
 }
 
-/** Returns the headline for a healthy cluster, which claims nothing about what the user or the console cannot see. */
+/** Returns the headline for a healthy cluster, which claims nothing about connectors that cannot be seen. */
 function allClear({ sentence }: Overview, request: PageRequest): string {
-  const seesCluster = request.snapshot.brokers.length > 0
-  if (!knowsAllConnectors(request, seesCluster)) return UNKNOWN_CONNECTORS
-  return seesCluster ? sentence : 'Everything that you can view is healthy.'
+  return knowsAllConnectors(request, request.snapshot.brokers.length > 0) ? sentence : UNKNOWN_CONNECTORS
 }
 
 /** Renders what follows the headline: the rest of the finding's message, and its fix. */
@@ -84,8 +82,8 @@ function renderExplanation({ sentence, fix }: Overview, finding: Finding): Marku
   ${remedy !== null && html`<p class="bar"><a class="b go" href="${remedy.address}">${remedy.text}</a>${canBalance && html`<a class="b" href="/brokers?change=balance">Balance…</a>`}</p>`}`
 }
 
-function alsoPart(findings: readonly Finding[], nowMs: number): Markup {
-  const shown = findings.slice(0, MAX_FINDINGS)
+function alsoPart(findings: readonly Finding[], { query, nowMs }: PageRequest): Markup {
+  const shown = query['findings'] === 'all' ? findings : findings.slice(0, MAX_FINDINGS)
   return html`<section class="gap">
     <table>
       <caption>
@@ -105,7 +103,7 @@ function alsoPart(findings: readonly Finding[], nowMs: number): Markup {
         })}
       </tbody>
     </table>
-    ${findings.length > shown.length && html`<p class="foot">And ${countText(findings.length - shown.length)} more.</p>`}
+    ${findings.length > shown.length && html`<p class="foot"><a href="/?findings=all">And ${countText(findings.length - shown.length)} more</a></p>`}
   </section>`
 }
 
