@@ -59,8 +59,8 @@ test('a search covers the whole log, finds the ACLs of a user, and has one entry
   const { client } = cluster
   const { admin } = client
   const visitor = new Visitor({ name: null, client, mayChange: true })
-  const open = async (query = {}) =>
-    textOf(await changesPage.show(requestFor(snapshot(), { visitor, query, nowMs: Date.now() })))
+  const nowMs = Date.now() - 60_000
+  const open = async (query = {}) => textOf(await changesPage.show(requestFor(snapshot(), { visitor, query, nowMs })))
   const credentials = (['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const).map((mechanism) => ({ user: 'ann', mechanism }))
   await admin.scram.set(credentials.map((each) => ({ ...each, password: 'ann-secret' })))
   await admin.acls.create([
@@ -77,5 +77,6 @@ test('a search covers the whole log, finds the ACLs of a user, and has one entry
   )
   expect(await open({ q: 'nobody' })).toContain('No change matches.')
   expect(await open({ before: 'yesterday' })).toContain('“yesterday” is not a valid time.')
+  expect(await open({ before: '00:00' })).toContain('No change matches.')
   expect(await open({ before: '2 days ago' })).toContain('No change matches.')
 })

@@ -146,6 +146,11 @@ function read(query: Readonly<Record<string, string>> = {}, traffic: Traffic | n
   return textOf(buildView({ traffic, quotas: QUOTAS }, requestFor(snapshot(), { query })))
 }
 
+it('writes a latency of three digits without an exponent', () => {
+  const clients = TRAFFIC.clients.map((client) => ({ ...client, busySeconds: 0.143 * client.timed }))
+  expect(read({}, { ...TRAFFIC, clients })).toContain(' 140 ms ')
+})
+
 it('shows which clients are throttled, and lists the busiest first', () => {
   const text = read()
   expect(text).toContain('notebook-7 was throttled for 3 min 34 s.')

@@ -1,3 +1,4 @@
+import { MillraceError } from '@millrace/base'
 import { createClient } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, test, vi } from 'vitest'
@@ -43,6 +44,11 @@ test('a topic that the console has deleted is listed, and comes back with its re
   await expect
     .poll(open, { timeout: 30_000 })
     .toMatch(/Deleted topic orders after a restore point.*Recently deleted topics.* orders/)
+  await admin.quotas.alter(
+    Array.from({ length: 1_010 }, (_, at) => ({ entity: { user: `u${at}` }, quotas: { producer_byte_rate: 1 } })),
+  )
+  await expect.poll(async () => textOf(await changesPage.show(request))).not.toContain('topic orders')
+  expect(await open()).toMatch(/Recently deleted topics.* orders/)
   expect(await open({ undelete: 'orders' })).toMatch(/No record is missing.*the position of group billing/)
   await expect(admin.describeTopic('orders')).rejects.toThrow('orders')
 
@@ -68,6 +74,12 @@ test('the page says why an undelete is not possible, or has failed', async () =>
   expect(await open({ undelete: 'never' })).toContain('Not possible:')
   await undeleteTopic.make({ ...request, form: { topic: 'never' } })
   expect(await open()).toContain('Undeleting topic never has failed')
+})
+
+test('the page gives the reason if the bucket does not respond', async () => {
+  const outage = new MillraceError('UNREACHABLE', 'The bucket does not respond.', { fix: 'Check it.' })
+  vi.spyOn(admin, 'listRestorePoints').mockRejectedValueOnce(outage)
+  expect(await open()).toMatch(/^The restore points cannot be listed. The bucket does not respond./)
 })
 
 test('a user without permissions sees neither the points nor the jobs of others', async () => {

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { MemoryLogger } from '@millrace/runtime'
 import { type Client, createClient } from '@millrace/client'
+import { ClusterWatch } from '@millrace/diagnostics'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { type Console, startConsole } from '../../src/index.ts'
 import { MoveJob } from '../../src/pages/brokers/moves/move-job.ts'
@@ -165,6 +166,31 @@ it('does not carry out a plan that was made before a broker was cordoned', async
     status: 409,
     words: expect.stringContaining('the cluster has changed since') as string,
   })
+})
+
+it('does not call a cluster balanced while a broker is down, and plans again when it is back', async () => {
+  await using own = await createTestCluster({ nodes: 3 })
+  const { admin } = own.client
+  const assignments = [[1], [1], [1], [2], [2], [2]]
+  await admin.createTopic({ name: 'orders', assignments })
+  await own.stop(3)
+  const watch = new ClusterWatch({ client: own.client, nodes: null, everyMs: 200 })
+  const authenticator = { kind: 'open', mayChange: true } as const
+  const site = await startConsole({
+    cluster: { client: createClient(own.connection), nodes: null, authenticator },
+    watch,
+    log: new MemoryLogger(),
+    host: '127.0.0.1',
+    port: 0,
+  })
+  try {
+    const words = async (): Promise<string> => wordsIn(await read('/brokers', site))
+    await expect.poll(words, { timeout: 30_000 }).toContain('There is nothing to reassign now, but broker 3 is down')
+    await own.start(3)
+    await expect.poll(words, { timeout: 30_000 }).toMatch(/All 3 brokers are running.*Balance… \d+ partitions move/)
+  } finally {
+    await site.close()
+  }
 })
 
 it('cancels the moves of its own job, which the overview shows meanwhile', async () => {

@@ -122,6 +122,22 @@ describe('the messages of a topic', () => {
     expect(page).toContain('Not decoded: it was written with schema 812, and no schema registry is configured. 6 B')
   })
 
+  it('of eight arbitrary bytes are shown without an error of JavaScript', async () => {
+    await cluster.client.admin.createTopic({ name: 'longs' })
+    await cluster.send('longs', [{ value: Buffer.from('0000000000000007', 'hex') }, { value: Buffer.alloc(8, 0xfe) }])
+    for (const offset of [0, 1]) {
+      const page = textOf(await open('longs', { open: `0:${offset}` }))
+      expect(page).toContain('Value 8 B')
+      expect(page).not.toMatch(/Error|undefined|out of range|Cannot /)
+    }
+  })
+
+  it('have links with the absolute time for a relative one', async () => {
+    const { main } = await open('orders', { at: '25 h ago', open: '0:0' })
+    const [, address = ''] = /data-copy-address="([^"]*)"/.exec(main.text) ?? []
+    expect(decodeURIComponent(address)).toContain(`at=${new Date(DAY_MS).toISOString()}`)
+  })
+
   it('are escaped, whatever they contain', async () => {
     const { main } = await open('strange', { open: '0:1' })
     expect(main.text).toContain('&lt;img src=x onerror=alert(1)&gt;')

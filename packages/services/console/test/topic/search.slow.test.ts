@@ -29,15 +29,15 @@ afterAll(() => cluster.close())
 let nowMs = Date.UTC(2026, 0, 1, 2)
 
 /** Opens the page, advancing the request time a little with each call. */
-function open(query: Readonly<Record<string, string>>): Promise<PageView> {
+function open(query: Readonly<Record<string, string>>, name = 'orders'): Promise<PageView> {
   const seen = snapshot({ topics: [topic('orders', { partitions: [partition(0, { bytes: null })] })] })
-  return messagesPage.show(requestFor(seen, { params: { topic: 'orders' }, query, visitor, nowMs: ++nowMs }))
+  return messagesPage.show(requestFor(seen, { params: { topic: name }, query, visitor, nowMs: ++nowMs }))
 }
 
 /** Polls the page until the search has finished or paused. */
-async function outcomeOf(query: Readonly<Record<string, string>>): Promise<PageView> {
+async function outcomeOf(query: Readonly<Record<string, string>>, name?: string): Promise<PageView> {
   return vi.waitFor(async () => {
-    const page = await open(query)
+    const page = await open(query, name)
     expect((page.data as { readonly search?: { readonly isRunning: boolean } }).search?.isRunning).toBe(false)
     return page
   }, 60_000)
@@ -49,6 +49,15 @@ describe('a search', () => {
     const page = await outcomeOf({ filter: 'value.total == null' })
     expect(textOf(page)).toMatch(/Searched all, 3 found 6,000 records, .* k4007 .* k2007 .* k7 /)
     expect(page.refreshMs).toBe(Infinity)
+  })
+
+  it('finds escaped text, and says which of two equal headers it compares', async () => {
+    await cluster.client.admin.createTopic({ name: 'traced' })
+    const headers = ['one', 'two'].map((value) => ({ key: 'trace', value }))
+    await cluster.send('traced', [{ value: '{"name":"Zo\\u00eb"}', headers }])
+    const search = async (filter: string): Promise<string> => textOf(await outcomeOf({ filter }, 'traced'))
+    expect(await search('Zoë')).toContain('Searched all, 1 found')
+    expect(await search("headers.trace = 'one'")).toContain('several headers named trace')
   })
 
   it('pauses after a hundred found records, and goes on where it was', async () => {
@@ -68,6 +77,7 @@ describe('a search', () => {
     ['total > 100', 'write value.total &gt; 100'],
     ['"kind": "tenth"', 'write value.kind = &#39;tenth&#39;'],
     ['TENTH', 'its upper and lower case'],
+    ['zoë', 'its upper and lower case'],
   ])('for the text %s that finds nothing has a hint', async (filter, hint) => {
     expect(textOf(await outcomeOf({ filter }))).toContain(hint)
   })

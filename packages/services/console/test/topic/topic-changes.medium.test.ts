@@ -8,6 +8,7 @@ import { deleteTopic } from '../../src/pages/topic/partitions/delete-topic.ts'
 import { partitionsPage } from '../../src/pages/topic/partitions/partitions-page.ts'
 import { raisePartitions } from '../../src/pages/topic/partitions/raise-partitions.ts'
 import { changeSetting, settingsPage } from '../../src/pages/topic/settings/settings-page.ts'
+import { errorView } from '../../src/server/problems.ts'
 import { Visitor } from '../../src/visitors/visitor.ts'
 import { requestFor, textOf } from '../pages.ts'
 import { partition, snapshot, topic } from '../snapshot.ts'
@@ -187,6 +188,14 @@ describe('a topic', () => {
     const { fields: current } = await openPage(partitionsPage, 'gone', { change: 'topic' })
     await make(deleteTopic, 'gone', { ...current, name: 'gone' })
     await expect(admin.describeTopic('gone')).rejects.toThrow('gone')
+  })
+
+  it('that was protected since the preview is not deleted, which is a conflict and no server error', async () => {
+    await cluster.client.admin.createTopic({ name: 'guarded' })
+    const { fields } = await openPage(partitionsPage, 'guarded', { change: 'topic' })
+    await cluster.client.admin.alterTopicConfigs('guarded', { 'delete.protection': 'true' })
+    const answer = await make(deleteTopic, 'guarded', { ...fields, name: 'guarded' }).catch(errorView)
+    expect(answer).toMatchObject({ status: 409, data: { error: expect.stringContaining('delete.protection') } })
   })
 
   it('is previewed with the records that it has now, and is not deleted if more have come since', async () => {
