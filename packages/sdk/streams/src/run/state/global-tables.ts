@@ -316,7 +316,7 @@ export class GlobalTables {
    * reapplied in timestamp order. `tail` has not read the added partitions, so it may have applied values that
    * are newer than those in them. The added partitions begin anew, because an interrupted `catchUp` may have read them.
    */
-  private async rewindIfGrown(partitions: readonly string[], earliest: readonly number[]): Promise<void> {
+  private async rewindIfGrown(partitions: readonly string[], earliest: readonly (number | null)[]): Promise<void> {
     const compared = partitions.map((name) => this.state.position.offsets[name + COMPARED])
     if (!compared.includes(undefined)) return
     this.isLoaded = false
