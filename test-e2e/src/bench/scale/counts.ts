@@ -66,9 +66,11 @@ export async function countScenes(
   options: ClusterOptions,
   takeSteps: () => Promise<number>,
 ): Promise<SceneCounts> {
-  const cluster = new Cluster(product, options)
+  let cluster = new Cluster(product, options)
   const counts: Record<string, Counts> = {}
   for (const [name, run] of Object.entries(SCENES)) {
+    // After a cold start, the leaders are on whichever brokers came first, which would decide this scene's work.
+    if (run === thirdCutOff) cluster = new Cluster(product, options)
     await takeSteps()
     const meter = new Meter(cluster)
     run(cluster)
