@@ -42,8 +42,9 @@ export const hasKafka = libs !== '' && existsSync(libs) && spawnSync('java', ['-
 if (!hasKafka)
   process.stdout.write('Skipping tests that need Java and Kafka’s jars. To get them: npm run setup -- kafka\n')
 
-/** The JVM's own log is off, because it would mix warnings about class archives into a tool's output. */
-const OPTIONS = ['-Xmx256m', '-Xlog:disable', ...SHORT_JVM, '-cp', `${libs}/*`]
+/** These keep the JVM's warnings about class archives, native codecs and `Unsafe` out of a tool's output. */
+const QUIET = ['-Xlog:disable', '--enable-native-access=ALL-UNNAMED', '--sun-misc-unsafe-memory-access=allow']
+const OPTIONS = ['-Xmx256m', ...QUIET, ...SHORT_JVM, '-cp', `${libs}/*`]
 const ARCHIVES = join(import.meta.dirname, '../../../../../.cache/kafka-tools')
 const LIMIT_MS = 60_000
 
