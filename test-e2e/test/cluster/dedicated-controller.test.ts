@@ -46,7 +46,7 @@ async function connect(broker: number) {
 
 beforeAll(async () => {
   await Promise.all([
-    start(9, { 'num.partitions': '4', 'delete.topic.enable': 'false' }),
+    start(9, { 'num.partitions': '4', 'default.replication.factor': '1', 'delete.topic.enable': 'false' }),
     start(1, { 'num.partitions': '6' }),
     start(2, { 'default.replication.factor': '2' }),
   ])

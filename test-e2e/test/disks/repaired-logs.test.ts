@@ -74,7 +74,7 @@ describe('the only log of a partition', () => {
     expect(tried).toEqual({
       code: 0,
       out: `orders-0 is damaged. A repair keeps all other records. The records at these offsets are lost: ${BROKEN}.\n`,
-      err: '',
+      err: expect.stringMatching(/^If the cluster has a bucket, it may have these records: add --config .*\n$/),
     })
     const { out } = await millrace('log', 'repair', '--yes', directory, '--json')
     expect(JSON.parse(out)).toMatchObject({ partition: 'orders-0', damaged: true, lost: [{ from: 12, to: 13 }] })

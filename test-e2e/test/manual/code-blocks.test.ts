@@ -43,6 +43,7 @@ const GIVEN: Readonly<Record<string, readonly string[]>> = {
   ],
   'operate/security': ['password: string'],
   'reference/client': [CLIENT],
+  'reference/streams-compatibility': [APP],
   'streams/async': ["orders: import('@millrace/streams').Stream<string, Order>", 'riskOf: Handler'],
   'streams/index': [APP],
   'streams/operating': [APP, 'bootstrap: string[]', 'stateDir: string'],

@@ -8,7 +8,7 @@ import type { Cluster, NodeProgram } from '@millrace/chaos'
 import { createClient } from '@millrace/client'
 import { TestCa } from '@millrace/test-servers'
 import kafkajs, { type Admin, Kafka, logLevel } from 'kafkajs'
-import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { METADATA_LOG } from '../../../packages/node/server/src/directories.ts'
 import { expectIntactReplicas } from '../../../packages/node/testing/test/intact-replicas.ts'
 import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
@@ -186,7 +186,8 @@ describe.runIf(releases.includes(LAST_RELEASE))('the last release', () => {
         await upgradeNode(cluster, id)
       }
       expect(await metadataLevel()).toBe(11)
-      await client.admin.features.update({ [METADATA_LEVEL_FEATURE]: 12 })
+      // The controller refuses until the last node has connected to it.
+      await vi.waitFor(() => client.admin.features.update({ [METADATA_LEVEL_FEATURE]: 12 }), { timeout: 20_000 })
       const reachable = [1, 2, 3].map((node) => ({ node, isUnreachable: false, failures: [] }))
       await expect.poll(reports, { timeout: 20_000 }).toMatchObject(reachable)
     },

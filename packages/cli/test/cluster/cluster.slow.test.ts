@@ -179,7 +179,7 @@ describe('millrace cluster', () => {
     expect((await command('balance', '--dry-run')).stderr).toContain(
       'Broker 4 is not running, so its partitions are not moved.',
     )
-    expect((await command('drain', '4', '--remove')).stderr).toContain('has the records of single (1 replica)')
+    expect((await command('drain', '4', '--remove')).stderr).toContain('1 partition of single (1 replica) cannot move')
     await admin.deleteTopic('single')
     expect((await command('drain', '4', '--remove')).stdout).toMatch(/Broker 4 has no partitions.*\nRemoved broker 4/)
     const { partitions } = await admin.describeTopic('t')

@@ -247,6 +247,8 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       await database.run(...away, 'RENAME TABLE test.away TO unordered.t')
       expect(idsOf(await take(run, 1))).toEqual([2])
       await database.run('DELETE FROM unordered.t WHERE id = 2')
+      // The next run compares the table with the same topic.
+      expect((await take(run, 2)).at(-1)?.value.value).toBeNull()
     }
     await database.run(...modes.toReversed(), 'SET GLOBAL gtid_mode = ON, GLOBAL binlog_order_commits = ON')
   })

@@ -262,14 +262,14 @@ describe.skipIf(!HAS_SERVERS)('a record', () => {
     ['numeric', 'random() * 1000'],
     ['boolean', 'random() > 0.5'],
     ['bit(3)', "B'101'"],
-  ])('marks a large array of %s that an update left unchanged', async (type, value) => {
+  ])('marks a large array of %s that an update left unchanged, if its row is gone', async (type, value) => {
     const table = `CREATE TABLE t (id integer PRIMARY KEY, list ${type}[], note text)`
     await using database = await createDatabase(server, table)
     const { sql, read } = database
     await using run = await read({ 'snapshot.mode': 'no_data' })
     await expect.poll(() => run.reports.statuses.at(-1)).toMatch(/^reading changes/)
     await sql.query(`INSERT INTO t SELECT 1, array_agg((${value})::${type}) FROM generate_series(1, 40000)`)
-    await sql.query("UPDATE t SET note = 'x'")
+    await sql.query("UPDATE t SET note = 'x'; DELETE FROM t")
     const [, update] = await run.take(2)
     expect(isUnavailable(update === undefined ? null : changeOf(update)[1]?.['list'])).toBe(true)
     expect(() => encodeValue(update?.value.schema ?? null, update?.value.value)).not.toThrow()

@@ -75,6 +75,7 @@ const ACCEPTED = [
 const REFUSED = [
   known('no field overwrites another', /Flatten|ReplaceField/, weRefuse(/two fields would have/)),
   known('a replacement must fit its field', /MaskField/, weRefuse(/does not fit the type/)),
+  known('a nested field is not left in clear text', /MaskField/, weRefuse(/it is nested in another field/)),
   known('a number has no type suffix', /Cast/, weRefuse(/"1f"/)),
   known(
     'the default of a null must be castable',
