@@ -85,7 +85,7 @@ it.runIf(releases.includes(RELEASE_0_1))(
     await admin.shareGroups.alterOffsets('payments', [{ topic: TOPIC, partition: 0, offset: 1 }])
     await admin.backUpCluster()
     await admin.deleteTopic(TOPIC)
-    await expect(admin.undeleteTopic(TOPIC)).rejects.toThrow('the broker supports only version 1')
+    await expect(admin.undeleteTopic(TOPIC)).rejects.toMatchObject({ fix: 'Upgrade it.' })
     await upgradeNode(cluster, 1)
     expect(await admin.undeleteTopic(TOPIC)).toMatchObject({ isComplete: false, companions: ['__scheduled.orders'] })
     expect(await admin.groups.offsets('billing')).toMatchObject([{ offset: 2 }])
