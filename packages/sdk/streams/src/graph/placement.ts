@@ -29,7 +29,7 @@ export interface Placement extends KeyFunction {
   readonly generation?: number
   /** Set if the application has declared the partitioner, so that each task reads only its own partition. */
   readonly isDeclared?: boolean
-  /** Set if the tasks began with more partitions than there are tasks, so earlier watermarks do not apply to them. */
+  /** Set if the tasks have taken over records from the partitions of others, so earlier watermarks do not apply. */
   readonly isNarrowed?: boolean
 }
 

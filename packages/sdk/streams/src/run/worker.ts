@@ -155,7 +155,8 @@ export class Worker implements AsyncDisposable {
           placements.of(topic) ? placements.size(topic) : (counts.get(topic) ?? Infinity),
           this.globals?.partitionCount(topic) ?? Infinity,
         ),
-      isOutdated: () => placements.isOutdated(),
+      // The next check repeats a failed one, and each task checks for itself before it starts.
+      isOutdated: () => placements.isOutdated({ timeoutMs: 1_000 }).catch(() => false),
       topics: [...[...topology.parts, topology.globals].flatMap(inputTopics), `${topology.name}-topology`],
       log: settings.log,
       changed: (change) => this.adapt(change),

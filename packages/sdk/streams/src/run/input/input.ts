@@ -35,51 +35,31 @@ export interface Feed {
   close(): void
 }
 
-interface FeedOptions {
-  /** Rejects if a batch must not be delivered. */
-  readonly check?: ((records: readonly ConsumedRecord[]) => Promise<void>) | undefined
-  readonly prefetchBytes?: number
-}
-
 /** Reads a partition with a consumer of its own. */
-export function openFeed(
-  client: Client,
-  { topic, partition, offset }: InputPosition,
-  { check, prefetchBytes = PREFETCH_BYTES }: FeedOptions = {},
-): Feed {
+export function openFeed(client: Client, { topic, partition, offset }: InputPosition, maxBytes = Infinity): Feed {
   const consumer = client.consumer({
     assign: [{ topic, partition, from: { offset } }],
-    prefetchBytes: Math.ceil(Math.min(prefetchBytes, PREFETCH_BYTES)),
+    prefetchBytes: Math.ceil(Math.min(maxBytes, PREFETCH_BYTES)),
   })
   const batches: AsyncIterator<readonly ConsumedRecord[], undefined> = consumer.batches()[Symbol.asyncIterator]()
-  let isChecking = false
   return {
-    async next() {
-      const { value } = await batches.next()
-      if (check === undefined || value === undefined) return value
-      isChecking = true
-      await check(value)
-      isChecking = false
-      return value
-    },
-    position: () => (isChecking ? undefined : consumer.position[0]?.offset),
+    next: async () => (await batches.next()).value,
+    position: () => consumer.position[0]?.offset,
     close: () => consumer.close(),
   }
 }
 
-interface Batch {
-  readonly records: readonly ConsumedRecord[]
-  readonly arrivedAt: number
-}
-
 interface InputDeps {
   readonly changed: () => void
+  readonly failed: (error: unknown) => void
   readonly now: () => number
+  /** Rejects if a batch must not be processed. */
+  readonly check?: (records: readonly ConsumedRecord[]) => Promise<void> | undefined
   /** Set for a partition of a merged input, which is read as far ahead as the merge looks. */
   readonly order?: MergeOrder | undefined
 }
 
-/** A partition that a task reads, with its fetched batches. */
+/** A partition that a task reads, with its fetched batches and what is known about its end. */
 export class Input {
   readonly topic: string
   readonly partition: number
@@ -87,14 +67,23 @@ export class Input {
   offset: number
   /** The offset after the last fetched record. */
   fetched: number
-  /** How many batches have arrived. */
-  batchCount = 0
+  /** The last known end offset, including the records of open transactions and those behind them. */
+  end = 0
   private readonly deps: InputDeps
   private readonly feed: Feed
-  private readonly batches: Batch[] = []
+  private readonly batches: { readonly records: readonly ConsumedRecord[]; readonly arrivedAt: number }[] = []
   private at = 0
-  private state: 'full' | 'fetching' | 'decoding keys' = 'full'
-  private failure: { readonly error: unknown } | null = null
+  private state: 'full' | 'fetching' | 'decoding keys' | 'failed' = 'full'
+  /**
+   * An end offset, and when it was requested. It is replaced only once it is reached, because a partition with
+   * overlapping transactions is never read to its current end.
+   */
+  private awaited = { end: 0, at: -Infinity }
+  /** The `readAsOf` from before `awaited`. */
+  private passedAt = -Infinity
+  /** An end offset that the task has not processed yet, and when it became known. */
+  private backlog = { end: 0, at: 0 }
+  private fetchingSince = -Infinity
 
   constructor(feed: Feed, { topic, partition, offset }: InputPosition, deps: InputDeps) {
     this.deps = deps
@@ -105,15 +94,13 @@ export class Input {
     this.read()
   }
 
-  /** The next record, if it is buffered. Throws if the partition cannot be read. */
+  /** The next record, if it is buffered. */
   get head(): ConsumedRecord | undefined {
-    if (this.failure !== null) throw this.failure.error
     return this.batches[0]?.records[this.at]
   }
 
-  /** When the next record arrived. */
-  get arrivedAt(): number {
-    return this.batches[0]?.arrivedAt ?? 0
+  get isMerged(): boolean {
+    return this.deps.order !== undefined
   }
 
   /** Whether enough records are buffered, so that no more are fetched. */
@@ -121,8 +108,35 @@ export class Input {
     return this.state === 'full'
   }
 
+  /**
+   * The earliest time at which `head` is known to have existed. A backlog thus waits once for the other partitions, and
+   * not once for each of its batches.
+   */
+  get writtenBy(): number {
+    const { head, backlog, batches } = this
+    return Math.min(batches[0]?.arrivedAt ?? Infinity, head && head.offset < backlog.end ? backlog.at : Infinity)
+  }
+
+  /** A time before which all records that were written to the partition have been fetched. */
+  get readAsOf(): number {
+    return this.fetched >= this.awaited.end ? Math.max(this.awaited.at, this.passedAt) : this.passedAt
+  }
+
+  /** Whether known records have failed to arrive since a time, which suggests that an open transaction hides them. */
+  isHeld(since: number): boolean {
+    return !this.isFull && this.fetched < this.awaited.end && Math.max(this.awaited.at, this.fetchingSince) < since
+  }
+
+  /** Notes the end offset that was requested `at` a time. The records from `stable` on are not waited for. */
+  noteEnd(end: number, at: number, stable = end): void {
+    this.end = end
+    if ((this.head ?? this).offset >= this.backlog.end) this.backlog = { end, at: this.deps.now() }
+    this.passedAt = this.fetched >= stable ? at : this.readAsOf
+    if (this.fetched >= Math.min(end, this.awaited.end)) this.awaited = { end, at }
+  }
+
   consume(): void {
-    const { records } = this.batches[0] as Batch
+    const records = this.batches[0]?.records ?? []
     this.offset = (records[this.at++] as ConsumedRecord).offset + 1
     this.deps.order?.shift(this.partition)
     if (this.at === records.length) {
@@ -132,14 +146,10 @@ export class Input {
     if (this.state === 'full') this.read()
   }
 
-  /**
-   * Skips transaction markers, and returns the offset of the next record that can arrive. Call it only at the start of
-   * a timer callback, when no batch is in flight from the consumer.
-   */
-  skipMarkers(): number {
+  /** Call it only at the start of a timer callback, when no batch is in flight from the consumer. */
+  skipMarkers(): void {
     if (this.state === 'fetching') this.fetched = Math.max(this.fetched, this.feed.position() ?? 0)
     if (this.head === undefined) this.offset = this.fetched
-    return this.fetched
   }
 
   close(): void {
@@ -148,26 +158,26 @@ export class Input {
 
   /** Starts reading the next batch, unless enough are buffered. */
   private read(): void {
-    const { order, changed } = this.deps
+    const { order, changed, failed } = this.deps
     this.state = (order?.isFull(this.partition) ?? this.batches.length > 0) ? 'full' : 'fetching'
     if (this.state === 'full') return
-    void this.feed
-      .next()
-      .then((batch) => batch && this.receive(batch))
-      .then(changed, (error: unknown) => {
-        this.failure = { error }
-        changed()
-      })
+    this.receive().then(changed, (error: unknown) => {
+      this.state = 'failed'
+      failed(error)
+    })
   }
 
-  private async receive(records: readonly ConsumedRecord[]): Promise<void> {
-    const { order, now } = this.deps
+  private async receive(): Promise<void> {
+    const { check, order, now } = this.deps
+    this.fetchingSince = now()
+    const records = await this.feed.next()
+    if (records === undefined) return
     this.state = 'decoding keys'
     const arrivedAt = now()
+    await check?.(records)
     order?.add(records, await order.keysOf(records), this.feed.lastBytes?.())
     this.batches.push({ records, arrivedAt })
     this.fetched = (records.at(-1) as ConsumedRecord).offset + 1
-    this.batchCount++
     this.read()
   }
 }

@@ -7,9 +7,8 @@ import type { Topology } from '../../graph/topology.ts'
 import type { Placements } from '../partitions/placements.ts'
 import { isForeign, unreadPartition } from '../../task/merged-watermark.ts'
 import { OutageWatch, type OutageWatchDeps } from '../outage-watch.ts'
-import type { World } from '../world.ts'
 
-/** How long a partition is assumed to stay caught up after a check. */
+/** How long a repartition topic is assumed to stay caught up after a check. Its records have no order to others. */
 const CHECKED_MS = 100
 const RETRY_MS = 5
 
@@ -18,7 +17,7 @@ export interface InputsDeps extends OutageWatchDeps {
   readonly topology: Pick<Topology, 'nodes'>
   readonly settings: OutageWatchDeps['settings'] & { readonly log: Logger }
   readonly watch: { readonly outage: Pick<OutageWatch, 'isRecent'> }
-  readonly placements?: Pick<Placements, 'checkerOf'>
+  readonly placements?: Pick<Placements, 'check'>
   readonly shared?: { readonly readers: SharedReaders }
   readonly progress?: { readonly topicIds: Readonly<Record<string, string>> }
 }
@@ -30,52 +29,20 @@ interface TopicInputs {
   readonly order: MergeOrder | undefined
 }
 
-/** The end offset of a partition, with the time of its request and the batch that each input had by then. */
-interface EndCheck {
-  readonly end: number
-  readonly at: number
-  readonly batches: readonly number[]
-}
-
 /**
- * Merges a task's input partitions in event time order. To keep that order, a record is held back while another
- * partition has records on the broker that are not yet fetched.
+ * Reads a task's input partitions. The previous record of a key, or the row that an event needs, can be in any of them.
+ * A record therefore waits until the other partitions are fetched as far as they reached when it was written.
  */
 export class Inputs {
-  private readonly world: World
-  private readonly client: Client
+  private readonly deps: InputsDeps
   private readonly topics: readonly TopicInputs[]
   private readonly all: readonly Input[]
-  /** The partitions of the merged inputs. */
-  private readonly merged: ReadonlySet<Input>
-  private readonly readers: SharedReaders | undefined
-  private readonly log: Logger
-  private readonly outages: { readonly partitions: OutageWatch; readonly cluster: Pick<OutageWatch, 'isRecent'> }
+  private readonly repartitions: ReadonlySet<string>
+  private readonly outage: OutageWatch
   private readonly idleMs: number
-  private readonly testClock: { now(): number } | null
-  /** When each input was last known to be caught up with its partition. */
-  private readonly atEnd = new Map<Input, number>()
   private readonly createdAt: number
   /** The wall clock minus the monotonic clock, measured at `createdAt`. */
   private readonly startedAt: number
-  /**
-   * For each input that is behind its partition's end offset, the time at which it began waiting for the missing
-   * records. A long wait may mean that an open transaction is blocking them.
-   */
-  private readonly heldSince = new Map<Input, number>()
-  /** The last known end offset of each input, including the records of open transactions and those behind them. */
-  private readonly ends = new Map<Input, number>()
-  /**
-   * A partition with overlapping transactions is never read to its current end. Records need not wait for that, but
-   * only for the end that the partition had when they were already buffered. `awaited` has that end for each input that
-   * is behind, and `passed` has the last one that it reached.
-   */
-  private readonly awaited = new Map<Input, EndCheck>()
-  private readonly passed = new Map<Input, EndCheck>()
-  /** For each input, a time before which all records that were written to its partition have been read. */
-  private readonly readAsOf = new Map<Input, number>()
-  /** For each input, an end offset that it has not reached yet, and when that offset became known. */
-  private readonly backlogs = new Map<Input, Pick<EndCheck, 'end' | 'at'>>()
   private isFetchingEnds = false
   private wake: (() => void) | null = null
   private isWoken = false
@@ -84,30 +51,28 @@ export class Inputs {
 
   /** Creates the inputs. Once a partition is seen to have no more records, that finding is trusted for `idleMs`. */
   constructor(deps: InputsDeps, positions: readonly InputPosition[], idleMs: number) {
-    const { world, client, settings, watch } = deps
-    this.outages = { partitions: new OutageWatch(deps), cluster: watch.outage }
-    this.world = world
+    const { world, client, topology, placements, shared, progress } = deps
+    this.deps = deps
+    this.outage = new OutageWatch(deps)
     this.createdAt = world.now()
     this.startedAt = world.wallMs() - this.createdAt
-    this.testClock = settings.clock
-    this.client = client
     this.idleMs = idleMs
-    this.log = settings.log
-    this.readers = deps.shared?.readers
+    this.repartitions = new Set(
+      topology.nodes.flatMap((node) => (node.kind === 'source' && node.role === 'repartition' ? node.topic : [])),
+    )
+    const events = { changed: () => this.changed(), failed: (error: unknown) => this.fail(error) }
     this.topics = positions.map((start) => {
       const { topic, partition: task, merged } = start
       const partitions = eachPartition(start)
-      const share = { task, topicId: deps.progress?.topicIds[topic] ?? topic, size: partitions.length }
-      const order = merged?.task && new MergeOrder(deps.topology, topic, partitions.length)
+      const share = { task, topicId: progress?.topicIds[topic] ?? topic, size: partitions.length }
+      const order = merged?.task && new MergeOrder(topology, topic, partitions.length)
+      const check = (records: readonly ConsumedRecord[]) => placements?.check(topic, records)
       const inputs = partitions.map((position) => {
-        const feed =
-          (merged && this.readers?.feed(position, share)) ??
-          openFeed(client, position, { check: deps.placements?.checkerOf(topic) })
-        return new Input(feed, position, { changed: () => this.changed(), now: () => world.now(), order })
+        const feed = (merged && shared?.readers.feed(position, share)) ?? openFeed(client, position)
+        return new Input(feed, position, { ...events, now: () => world.now(), check, order })
       })
       return { start, inputs, order }
     })
-    this.merged = new Set(this.topics.flatMap(({ start, inputs }) => (start.merged ? inputs : [])))
     this.all = this.topics.flatMap(({ inputs }) => inputs)
   }
 
@@ -119,41 +84,48 @@ export class Inputs {
    * partitions may have unread records that belong to open windows.
    */
   clock(): number {
-    const now = this.world.now()
-    const limit = now - this.idleMs
-    const seen = (input: Input): number =>
-      Math.max(this.atEnd.get(input) ?? this.createdAt, this.passed.get(input)?.at ?? 0)
-    const unsure = this.all.filter((input) => input.head === undefined && seen(input) < limit)
-    if (unsure.length > 0 && !this.isFetchingEnds) void this.fetchEndOffsets(unsure)
-    const standsStillMs = unsure.length === 0 ? 0 : limit - Math.min(...unsure.map(seen))
+    const now = this.deps.world.now()
+    let standsStillMs = 0
+    for (const { head, readAsOf } of this.all)
+      if (head === undefined)
+        standsStillMs = Math.max(standsStillMs, now - this.idleMs - Math.max(readAsOf, this.createdAt))
+    if (standsStillMs > 0) void this.fetchEndOffsets()
     // Record timestamps are integers.
-    return Math.floor((this.testClock?.now() ?? this.startedAt + now) - standsStillMs)
+    return Math.floor((this.deps.settings.clock?.now() ?? this.startedAt + now) - standsStillMs)
   }
 
   /** `clock` without its pauses. */
   get now(): number {
-    return Math.floor(this.testClock?.now() ?? this.startedAt + this.world.now())
+    return Math.floor(this.deps.settings.clock?.now() ?? this.startedAt + this.deps.world.now())
   }
 
   /**
-   * Returns the next record of each topic that has one, or an empty list if the task must first wait for a fetch.
+   * Returns the next record of each topic that has one, or an empty list if the task must first wait for a fetch. The
+   * inputs read ahead meanwhile, so that one check of the end offsets covers all batches that have arrived by then.
    */
   heads(): ConsumedRecord[] {
     if (this.failure !== null) throw this.failure.error
     const only = this.all.length === 1 ? this.all[0]?.head : undefined
     if (only !== undefined) return [only]
-    if (this.isMerging) return this.mergedHeads()
     const heads: ConsumedRecord[] = []
-    for (const { head } of this.all) if (head !== undefined) heads.push(head)
-    if (heads.length === 0 || heads.length === this.all.length) return heads
-    return this.areAtEnd(this.all.filter(({ head }) => head === undefined)) ? heads : []
+    let writtenBy = -Infinity
+    for (const { inputs, order } of this.topics) {
+      const head = order === undefined ? inputs[0]?.head : order.first(this.deps.world.wallMs())
+      if (head === undefined) continue
+      // The records of other tasks go first, and keep arriving, so the task's own backlog must not wait for each. They
+      // only move the watermark, which the partition with the oldest unread record holds back.
+      const time = isForeign(head) ? Math.min(...inputs.map((input) => input.writtenBy)) : this.inputOf(head).writtenBy
+      const canWait = order?.hasOwn === false && !inputs.some(({ isFull }) => isFull)
+      if (canWait && !this.haveRead(time, [head])) continue
+      heads.push(head)
+      writtenBy = Math.max(writtenBy, time)
+    }
+    return heads.length === 0 || this.haveRead(writtenBy, heads) ? heads : []
   }
 
   /** Consumes one of the `heads`. */
   consume(record: ConsumedRecord): void {
-    const input = this.inputOf(record)
-    input.consume()
-    if (this.heldSince.size > 0) this.heldSince.delete(input)
+    this.inputOf(record).consume()
   }
 
   /**
@@ -162,13 +134,12 @@ export class Inputs {
    * input also has an entry for each such partition.
    */
   get unread(): string[] {
-    const unseen = this.all.filter((input) => input.head === undefined && !this.atEnd.has(input))
-    if (unseen.length > 0 && !this.isFetchingEnds) void this.fetchEndOffsets(unseen)
-    const hadOutage = this.outages.partitions.isRecent || this.outages.cluster.isRecent
-    const isBehind = (input: Input): boolean => !this.atEnd.has(input) || input.offset < (this.ends.get(input) ?? 0)
+    const isUnseen = ({ head, readAsOf }: Input): boolean => head === undefined && readAsOf === -Infinity
+    if (this.all.some(isUnseen)) void this.fetchEndOffsets()
+    const hadOutage = this.outage.isRecent || this.deps.watch.outage.isRecent
     return this.all
-      .filter((input) => hadOutage || input.head !== undefined || isBehind(input))
-      .flatMap((input) => (this.merged.has(input) ? [input.topic, unreadPartition(input)] : input.topic))
+      .filter((input) => hadOutage || input.head !== undefined || isUnseen(input) || input.offset < input.end)
+      .flatMap((input) => (input.isMerged ? [input.topic, unreadPartition(input)] : input.topic))
   }
 
   /** The offsets after the records that were consumed. */
@@ -201,8 +172,10 @@ export class Inputs {
     for (const input of this.all) input.close()
   }
 
-  private get isMerging(): boolean {
-    return this.merged.size > 0
+  /** Saves an error for the next call of `heads`. */
+  private fail(error: unknown): void {
+    this.failure = { error }
+    this.changed()
   }
 
   private inputOf({ topic, partition }: ConsumedRecord): Input {
@@ -210,59 +183,15 @@ export class Inputs {
     return inputs[inputs.length === 1 ? 0 : partition] as Input
   }
 
-  /**
-   * Like `heads`, for a task that reads several partitions of a topic. A key's previous record can be in any of them,
-   * so a record waits for all that were written before it arrived. The inputs read ahead meanwhile, so that one check
-   * of the end offsets covers all batches that have arrived by then.
-   */
-  private mergedHeads(): ConsumedRecord[] {
-    const heads: ConsumedRecord[] = []
-    let writtenBy = -Infinity
-    const now = this.world.wallMs()
-    for (const { inputs, order } of this.topics) {
-      const head = order === undefined ? inputs[0]?.head : order.first(now)
-      if (head === undefined) continue
-      // The records of other tasks go first, and keep arriving, so the task's own backlog must not wait for each. They
-      // only move the watermark, which the partition with the oldest unread record holds back.
-      const time = isForeign(head)
-        ? Math.min(...inputs.map((input) => (input.head === undefined ? Infinity : this.writtenBy(input))))
-        : this.writtenBy(inputs[order === undefined ? 0 : head.partition] as Input)
-      const canWait = order?.hasOwn === false && !inputs.some(({ isFull }) => isFull)
-      if (canWait && !this.haveRead(time, [head])) continue
-      heads.push(head)
-      writtenBy = Math.max(writtenBy, time)
-    }
-    return this.haveRead(writtenBy, heads) ? heads : []
-  }
-
   /** Whether all partitions but those of `heads` are fetched as of a time. If not, requests their end offsets. */
   private haveRead(time: number, heads: readonly ConsumedRecord[]): boolean {
-    let isRead = true
     for (const input of this.all) {
-      const { head } = input
-      isRead &&=
-        heads.length === 0 || input.isFull || heads.includes(head as ConsumedRecord) || this.hasRead(input, time)
+      if (input.isFull || input.readAsOf > time || heads.includes(input.head as ConsumedRecord)) continue
+      if (this.repartitions.has(input.topic) && input.readAsOf > this.deps.world.now() - CHECKED_MS) continue
+      void this.fetchEndOffsets()
+      return false
     }
-    if (!isRead && !this.isFetchingEnds) void this.fetchEndOffsets(this.all)
-    return isRead
-  }
-
-  /**
-   * Returns the earliest time at which the next record of an input is known to have existed. A backlog thus waits once
-   * for the other partitions, and not once for each of its batches.
-   */
-  private writtenBy(input: Input): number {
-    const backlog = this.backlogs.get(input)
-    const isCovered = backlog !== undefined && (input.head as ConsumedRecord).offset < backlog.end
-    return isCovered ? Math.min(backlog.at, input.arrivedAt) : input.arrivedAt
-  }
-
-  /** Whether an input has been read as far as its partition reached at a time. */
-  private hasRead(input: Input, time: number): boolean {
-    const awaited = this.awaited.get(input)
-    return (
-      (this.readAsOf.get(input) ?? -Infinity) > time || (!!awaited && awaited.at > time && input.fetched >= awaited.end)
-    )
+    return true
   }
 
   private sleep(ms: number): Promise<void> {
@@ -272,100 +201,53 @@ export class Inputs {
         this.wake = null
         resolve()
       }
-      const timer = this.world.after(ms, () => {
-        for (const input of this.all) if (this.failure === null) this.guard(() => input.skipMarkers())
+      const timer = this.deps.world.after(ms, () => {
+        for (const input of this.all) input.skipMarkers()
         end()
       })
       this.wake = end
     })
   }
 
-  private areAtEnd(empty: readonly Input[]): boolean {
-    const limit = this.world.now() - CHECKED_MS
-    const unsure = empty.filter((input) => (this.atEnd.get(input) ?? -Infinity) < limit && !this.isAhead(input))
-    if (unsure.length === 0) return true
-    if (!this.isFetchingEnds) void this.fetchEndOffsets(unsure)
-    return false
-  }
-
-  /** Whether an input has been read as far as its partition reached when all of the buffered records had arrived. */
-  private isAhead(input: Input): boolean {
-    const batches = this.passed.get(input)?.batches
-    return batches !== undefined && this.all.every(({ head, batchCount }, at) => !head || batchCount === batches[at])
-  }
-
-  private noteEnd(input: Input, check: EndCheck): void {
-    const awaited = this.awaited.get(input)
-    if ((input.head ?? input).offset >= (this.backlogs.get(input)?.end ?? 0))
-      this.backlogs.set(input, { end: check.end, at: this.world.now() })
-    if (input.fetched >= check.end) return void this.awaited.delete(input)
-    if (awaited !== undefined && input.fetched < awaited.end) return
-    if (awaited !== undefined) this.passed.set(input, awaited)
-    if (awaited !== undefined && this.isMerging) {
-      this.readAsOf.set(input, Math.max(awaited.at, this.readAsOf.get(input) ?? 0))
-      this.heldSince.delete(input)
-    }
-    this.awaited.set(input, check)
-  }
-
-  /** Fetches the end offsets of partitions without a buffered record. */
-  private async fetchEndOffsets(inputs: readonly Input[]): Promise<void> {
+  /** Fetches the end offsets of all partitions, unless a request is under way. */
+  private async fetchEndOffsets(): Promise<void> {
+    if (this.isFetchingEnds) return
     this.isFetchingEnds = true
+    const { world, client, shared } = this.deps
+    const partitions = this.all.map(({ topic, partition }) => ({ topic, partition }))
     try {
-      const { admin } = this.client
-      const partitions = inputs.map(({ topic, partition }) => ({ topic, partition }))
-      const request = { at: this.world.now(), batches: this.all.map(({ batchCount }) => batchCount) }
-      const isShared = this.isMerging && inputs === this.all
-      const fetching = isShared ? this.readers?.endOffsets(partitions) : undefined
-      const ends = await this.outages.partitions.observe(fetching ?? admin.partitionOffsets(partitions, 'latest'))
-      if (ends.includes(null)) this.outages.partitions.note()
+      const requestedAt = world.now()
+      const fetching = shared?.readers.endOffsets(partitions) ?? client.admin.partitionOffsets(partitions, 'latest')
+      const ends = await this.outage.observe(fetching)
+      if (ends.includes(null)) this.outage.note()
       // An open transaction can block an input. After the idle timeout, the other inputs stop waiting for it. The
       // blocked input still counts as `unread`, so it holds back the watermark.
-      const limit = this.world.now() - 2 * this.idleMs
-      const isHeld = (input: Input): boolean => (this.heldSince.get(input) ?? Infinity) < limit
+      const held = this.all.filter((input) => input.isHeld(world.now() - 2 * this.idleMs))
       // A merged input has to wait, because the hidden records can be older ones of the same keys.
-      const isOverdue = (input: Input): boolean => isHeld(input) && !this.merged.has(input)
-      for (const input of inputs) if (isHeld(input) && !isOverdue(input) && !input.isFull) this.warnOfWait(input)
-      const stable = inputs.some(isOverdue) ? await admin.partitionOffsets(partitions, 'last-stable') : ends
-      this.world.after(inputs.some((input) => isHeld(input) && !input.isFull) ? CHECKED_MS : RETRY_MS, () => {
-        this.guard(() => {
-          const now = this.world.now()
-          for (const [at, input] of inputs.entries()) {
-            this.ends.set(input, ends[at] ?? 0)
-            if (input.skipMarkers() >= (ends[at] ?? Infinity)) this.heldSince.delete(input)
-            else if (!this.heldSince.has(input)) this.heldSince.set(input, now)
-            if (input.fetched >= ((isOverdue(input) ? stable : ends)[at] ?? Infinity)) {
-              this.atEnd.set(input, now)
-              this.readAsOf.set(input, request.at)
-            }
-            if (typeof ends[at] === 'number') this.noteEnd(input, { ...request, end: ends[at] })
-          }
-        })
+      for (const input of held) if (input.isMerged) this.warnOfWait(input)
+      const overdue = held.filter(({ isMerged }) => !isMerged)
+      const stable = overdue.length > 0 ? await client.admin.partitionOffsets(partitions, 'last-stable') : []
+      world.after(held.length > 0 ? CHECKED_MS : RETRY_MS, () => {
+        for (const [at, input] of this.all.entries()) {
+          const end = ends[at]
+          input.skipMarkers()
+          if (typeof end === 'number')
+            input.noteEnd(end, requestedAt, overdue.includes(input) ? (stable[at] ?? end) : end)
+        }
         this.isFetchingEnds = false
         this.changed()
       })
     } catch (error) {
       this.isFetchingEnds = false
-      if (!isRetriable(error)) this.failure = { error }
-      this.changed()
+      if (isRetriable(error)) this.changed()
+      else this.fail(error)
     }
   }
 
   private warnOfWait({ topic, partition, fetched: offset }: Input): void {
     if (this.warnedOf === `${topic} ${partition} ${offset}`) return
     this.warnedOf = `${topic} ${partition} ${offset}`
-    this.log.warn({ topic, partition, offset }, 'the task waits for the records that an open transaction hides')
-  }
-
-  /**
-   * Runs a timer callback and catches its error. A timer has no caller to throw to, so the error is saved and thrown by
-   * the next call to `heads`.
-   */
-  private guard(run: () => void): void {
-    try {
-      run()
-    } catch (error) {
-      this.failure = { error }
-    }
+    const { log } = this.deps.settings
+    log.warn({ topic, partition, offset }, 'the task waits for the records that an open transaction hides')
   }
 }

@@ -8,7 +8,7 @@ import type { Topology } from '../../graph/topology.ts'
 import { MAX_AHEAD_MS } from '../../task/event-time.ts'
 import { latin1 } from '../../task/keys.ts'
 import { isForeign } from '../../task/merged-watermark.ts'
-import { canonicalEncoding, KeyEncoder } from '../partitions/key-encoder.ts'
+import { canonicalEncoding, encodeKeys } from '../partitions/key-encoder.ts'
 
 /** How far the merge looks ahead in one partition, and in all of them together. */
 const LOOKAHEAD_BYTES = { partition: 1 << 20, topic: 32 << 20 }
@@ -29,10 +29,12 @@ interface Entry {
 }
 
 interface Queue {
-  first: Entry | undefined
-  last: Entry | undefined
+  first?: Entry | undefined
+  last?: Entry | undefined
   /** How much of the partition was added. */
   position: number
+  /** The highest timestamp of the last batch. */
+  reached: number
 }
 
 export function sizeOf(records: readonly ConsumedRecord[]): number {
@@ -51,18 +53,16 @@ export class MergeOrder {
   private readonly lookaheadBytes: number
   private readonly keys = new Map<string, Entry[]>()
   private ownCount = 0
-  private encoder: KeyEncoder | undefined
 
   constructor({ nodes }: Pick<Topology, 'nodes'>, topic: string, partitions: number) {
     this.source = nodes.find((node) => node.kind === 'source' && node.topic === topic) as SourceNode
-    this.queues = Array.from({ length: partitions }, () => ({ first: undefined, last: undefined, position: 0 }))
+    this.queues = Array.from({ length: partitions }, () => ({ position: 0, reached: 0 }))
     this.lookaheadBytes = Math.min(LOOKAHEAD_BYTES.partition, LOOKAHEAD_BYTES.topic / partitions)
   }
 
   /** Resolves with the bytes in which equal keys are equal, for `add`. */
-  async keysOf(records: readonly ConsumedRecord[]): Promise<(Uint8Array | null)[]> {
-    this.encoder ??= await KeyEncoder.load(this.source, canonicalEncoding(this.source.key))
-    return this.encoder.ofRecords(records)
+  keysOf(records: readonly ConsumedRecord[]): Promise<(Uint8Array | null)[]> {
+    return encodeKeys(this.source, canonicalEncoding(this.source.key), records)
   }
 
   /** Appends a batch of one partition, for which `bytes` were fetched. */
@@ -93,6 +93,7 @@ export class MergeOrder {
       queue.last = entry
       if (!isForeign(record)) this.ownCount++
       queue.position += bytes / records.length
+      if (at === 0 || record.timestamp > queue.reached) queue.reached = record.timestamp
     }
   }
 
@@ -115,11 +116,12 @@ export class MergeOrder {
     let best: ConsumedRecord | undefined
     let bestTime = Infinity
     let isBestFree = false
-    for (const { first: entry } of this.queues) {
+    for (const { first: entry, reached } of this.queues) {
       if (entry === undefined) continue
       const { record, rivals } = entry
-      // A timestamp far in the future would block the rest of its partition.
-      const time = isForeign(record) || record.timestamp > now + MAX_AHEAD_MS ? -Infinity : record.timestamp
+      // A timestamp from a fast clock must not hold back the unfetched rest of its partition, whose keys are unknown.
+      const own = reached < record.timestamp && this.isFull(record.partition) ? reached : record.timestamp
+      const time = isForeign(record) || record.timestamp > now + MAX_AHEAD_MS ? -Infinity : own
       const isFree = rivals.length === 1 || !rivals.some((rival) => precedes(rival.record, record))
       if (isFree === isBestFree ? time >= bestTime : isBestFree) continue
       best = record

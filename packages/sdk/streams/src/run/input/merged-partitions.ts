@@ -19,11 +19,6 @@ export interface Backlog {
   readonly end: number
 }
 
-interface Cursor {
-  readonly batches: AsyncIterator<readonly ConsumedRecord[]>
-  readonly partition: number
-}
-
 /**
  * Reads all partitions of topics to their ends, in the order of a merged input. A key can have its old value in one
  * partition and its new value in another, and compaction removes neither.
@@ -36,28 +31,33 @@ export async function* readMerged(
   for (const [topic, partitions] of Map.groupBy(backlogs, ({ assignment }) => assignment.topic)) {
     if (signal.aborted) return
     const prefetchBytes = Math.ceil(PREFETCH_BYTES / partitions.length)
-    const consumers = partitions.map((backlog) =>
-      client.consumer({ assign: [backlog.assignment], until: 'end', prefetchBytes }),
+    const consumers = partitions.map(({ assignment }) =>
+      client.consumer({ assign: [assignment], until: 'end', prefetchBytes, signal }),
     )
-    const close = (): void => consumers.forEach((consumer) => consumer.close())
-    signal.addEventListener('abort', close)
+    const order = new MergeOrder(topology, topic, partitions.length)
+    const open = new Set(partitions.map(({ assignment }) => assignment.partition))
+    const refills = partitions.map(({ assignment: { partition }, end }, at) => {
+      const consumer = consumers[at] as Consumer
+      const batches: AsyncIterator<readonly ConsumedRecord[], undefined> = consumer.batches()[Symbol.asyncIterator]()
+      return async (): Promise<void> => {
+        while (open.has(partition) && !order.isFull(partition)) {
+          const { value } = await batches.next()
+          if (value !== undefined) order.add(value, await order.keysOf(value))
+          else if (open.delete(partition) && !signal.aborted) checkReached(consumer, topic, end)
+        }
+      }
+    })
     try {
-      const order = new MergeOrder(topology, topic, partitions.length)
-      let open = partitions.map((backlog, at): Cursor => ({
-        partition: backlog.assignment.partition,
-        batches: readBacklog(consumers[at] as Consumer, backlog, signal),
-      }))
       for (;;) {
-        open = await refill(order, open)
-        const taken = take(order, new Set(open.map(({ partition }) => partition)), world.wallMs())
+        await Promise.all(refills.map((refill) => refill()))
+        const taken = take(order, open, world.wallMs())
         // Also check the abort signal. An abort closes the consumers, and a closed consumer cannot be told apart from a
         // consumer that has read its whole partition.
         if (taken.length === 0 || signal.aborted) break
         yield taken
       }
     } finally {
-      signal.removeEventListener('abort', close)
-      close()
+      for (const consumer of consumers) consumer.close()
     }
   }
 }
@@ -76,28 +76,6 @@ export async function* readProcessed(
     yield before.filter((_, at) => tasks[at] === position.partition)
   }
   signal.throwIfAborted()
-}
-
-async function* readBacklog(
-  consumer: Consumer,
-  { assignment, end }: Backlog,
-  signal: AbortSignal,
-): AsyncGenerator<readonly ConsumedRecord[]> {
-  yield* consumer.batches()
-  if (!signal.aborted) checkReached(consumer, assignment.topic, end)
-}
-
-/** Reads partitions as far as the merge looks ahead, and resolves with those that may have more records. */
-async function refill(order: MergeOrder, cursors: readonly Cursor[]): Promise<Cursor[]> {
-  const read = async (cursor: Cursor): Promise<Cursor[]> => {
-    while (!order.isFull(cursor.partition)) {
-      const { value, done } = await cursor.batches.next()
-      if (done === true) return []
-      order.add(value, await order.keysOf(value))
-    }
-    return [cursor]
-  }
-  return (await Promise.all(cursors.map(read))).flat()
 }
 
 /** Takes records until the batch is full, or one of the `open` partitions must be read further. */

@@ -1,7 +1,7 @@
 // A worker reads each partition of a merged input once, and divides its batches among the tasks. A task that lags too
 // far behind the others gets a reader of its own, so it neither delays them nor makes the worker keep their batches.
 import { getOrInsert } from '@millrace/base'
-import type { Client, ConsumedRecord } from '@millrace/client'
+import type { Client, ConsumedRecord, TopicPartition } from '@millrace/client'
 import { isPlausible } from '../../task/event-time.ts'
 import type { ForeignRecord } from '../../task/merged-watermark.ts'
 import { coalesce } from '../coalesce.ts'
@@ -53,21 +53,16 @@ export class SharedReaders {
     const cursor = { offset: position.offset }
     let [reader, isClosed]: [Reader | undefined, boolean] = [undefined, false]
     let lastBytes = 0
-    const use = (next: Reader | undefined): void => {
-      if (next === reader) return
-      if (reader?.leave(cursor) === 0) readers.delete(reader)
-      if (next !== undefined) readers.add(next.join(cursor))
-      reader = next
-    }
+    const leave = (): unknown => reader?.leave(cursor) === 0 && readers.delete(reader)
     return {
       next: async () => {
         if (isClosed) return undefined
         const { offset } = cursor
-        const chosen =
-          readers.values().find((other) => other.covers(offset)) ??
-          new Reader(this.deps, { ...position, offset }, (this.deps.windowBytes ?? WINDOW_BYTES) / size)
-        use(chosen)
-        const batch = await chosen.batchAt(offset)
+        const covering = readers.values().find((other) => other.covers(offset))
+        if (covering !== reader) leave()
+        reader = covering ?? new Reader(this.deps, { ...position, offset }, size)
+        readers.add(reader)
+        const batch = await reader.batchAt(cursor)
         if (batch === undefined) return undefined
         cursor.offset = batch.end
         lastBytes = batch.bytes
@@ -79,15 +74,13 @@ export class SharedReaders {
       lastBytes: () => lastBytes,
       close: () => {
         isClosed = true
-        use(undefined)
+        leave()
       },
     }
   }
 
   /** Fetches the end offsets of partitions. The tasks ask at about the same time, and share the request. */
-  endOffsets(
-    partitions: readonly { readonly topic: string; readonly partition: number }[],
-  ): Promise<readonly (number | null)[]> {
+  endOffsets(partitions: readonly TopicPartition[]): Promise<readonly (number | null)[]> {
     const id = partitions.map(({ topic, partition }) => `${topic} ${partition}`).join()
     const fetch = () => this.deps.client.admin.partitionOffsets(partitions, 'latest')
     return getOrInsert(this.endChecks, id, () => coalesce(fetch))()
@@ -111,18 +104,13 @@ class Reader {
   private isFetching = false
   private hasFailed = false
 
-  constructor(deps: SharedReadersDeps, position: InputPosition, maxBytes: number) {
+  constructor(deps: SharedReadersDeps, position: InputPosition, partitions: number) {
     this.deps = deps
     this.topic = position.topic
-    this.feed = openFeed(deps.client, position, { prefetchBytes: maxBytes })
-    this.maxBytes = maxBytes
+    this.maxBytes = (deps.windowBytes ?? WINDOW_BYTES) / partitions
+    this.feed = openFeed(deps.client, position, this.maxBytes)
     this.openedAt = deps.world.now()
     this.from = this.end = position.offset
-  }
-
-  join(cursor: Cursor): this {
-    this.cursors.add(cursor)
-    return this
   }
 
   /** Returns the number of tasks that are left. The last one closes the reader. */
@@ -136,9 +124,10 @@ class Reader {
     return !this.hasFailed && this.from <= offset && offset <= this.end
   }
 
-  /** Resolves with the batch that has the first record from an offset on, which the reader must cover. */
-  async batchAt(offset: number): Promise<Batch | undefined> {
-    return this.batches.find(({ end }) => end > offset) ?? (this.reading ??= this.read())
+  /** Resolves with the batch that has a task's next record, which the reader must cover. */
+  async batchAt(cursor: Cursor): Promise<Batch | undefined> {
+    this.cursors.add(cursor)
+    return this.batches.find(({ end }) => end > cursor.offset) ?? (this.reading ??= this.read())
   }
 
   /** See `Feed.position`. */

@@ -1,6 +1,5 @@
 // Decides the placement of each topic when a worker starts. It follows from the topology and the partition counts
-// alone. Records are read only to prove that a new placement leaves existing state, and the progress of each task,
-// valid.
+// alone. A topic gets another one only if that moves neither state nor a record that some of its tasks have passed.
 import { isDeepStrictEqual } from 'node:util'
 import { type Logger, MillraceError } from '@millrace/base'
 import type { Client, NewOffset, TopicMetadata } from '@millrace/client'
@@ -8,7 +7,7 @@ import { describe } from '../../graph/describe.ts'
 import { findMisaligned } from '../../graph/detours.ts'
 import { formatList } from '../../graph/difference.ts'
 import { Lineage } from '../../graph/lineage.ts'
-import type { SourceNode } from '../../graph/node.ts'
+import type { SourceNode, StepNode } from '../../graph/node.ts'
 import {
   inputsOfGroup,
   isPerPartition,
@@ -29,10 +28,10 @@ import { findSizes } from '../topics.ts'
 import { isRunning, storedVersion } from '../versions/stored-topology.ts'
 import { countPartitions, knownCounts, type Plan, START_AGAIN } from './counts.ts'
 import { canonicalEncoding } from './key-encoder.ts'
-import { keepingProgress, keepingState } from './proofs.ts'
-import { upgradePlacement } from './released-formats.ts'
-import { releasedFunctions } from './released.ts'
-import { readTopicOffsets, type TopicOffsets } from './topic-offsets.ts'
+import { upgradePlacement } from '../released-state/formats.ts'
+import { releasedFunctions } from '../released-state/key-functions.ts'
+import { explainingState, keepingTasks } from '../released-state/proofs.ts'
+import { type PartitionOffsets, readLag, readTopicOffsets } from './topic-offsets.ts'
 
 export interface PlanDeps {
   readonly client: Client
@@ -43,9 +42,12 @@ export interface PlanDeps {
 /** A key group, with the placement that each of its `members` has had so far. */
 interface Facts extends Plan {
   readonly group: KeyGroup
+  readonly lineage: Lineage
   readonly members: readonly (PlacedSource & { readonly before: Placement | undefined })[]
   /** The highest number of tasks that the topics and changelogs of the group allow. */
   readonly limit: number
+  /** The topics that the application has begun to read. */
+  readonly started: ReadonlySet<string>
 }
 
 /** Completes the stored placements for this version, without storing anything. */
@@ -64,6 +66,7 @@ async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
   const { client, topology } = deps
   const sizes = await findSizes(client, topology)
   const lineage = new Lineage(describe(topology))
+  const started = new Set((await client.admin.groups.offsets(topology.name)).map(({ topic }) => topic))
   let placements = stored
   // The count of a new repartition topic follows from the tasks of the inputs, so these come first.
   const groups = placedGroups(topology, lineage, stored).toSorted(
@@ -72,7 +75,7 @@ async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
   for (const group of groups) {
     const counts =
       inputsOfGroup(group).length > 0 ? knownCounts(topology, sizes) : countPartitions(topology, { placements, sizes })
-    const changelogs = group.steps.flatMap(({ stores }) => stores.map((store) => changelogTopic(topology.name, store)))
+    const changelogs = changelogsOf(topology, group.steps)
     // Only one task can keep both the order of each partition and that of each key. Existing state cannot move to it.
     const isOrdered = inputsOfGroup(group).some(
       ({ topic, partitioner }) => partitioner === undefined && lineage.dependsOnPartitionOrder(topic),
@@ -85,7 +88,8 @@ async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
       ...source,
       before: upgradePlacement(topology, source, placementOf(stored, source.placedAs)),
     }))
-    placements = { ...placements, ...(await placeGroup(deps, { placements: stored, sizes, group, members, limit })) }
+    const facts = { placements: stored, sizes, group, lineage, members, limit, started }
+    placements = { ...placements, ...(await placeGroup(deps, facts)) }
     const names = formatList(inputsOfGroup(group).map(({ topic }) => topic))
     if (isOrdered && placementOf(placements, members[0]?.placedAs ?? '')?.partitions !== 1)
       deps.settings.log.warn(
@@ -116,7 +120,7 @@ async function placeGroup(deps: PlanDeps, facts: Facts): Promise<TopicPlacements
   const { group, members, sizes } = facts
   const inputs = members.filter(({ role }) => role !== 'repartition')
   const [kept, ...others] = members.flatMap(({ before }) => (before ? [keyFunctionOf(before)] : []))
-  const isKept = kept !== undefined && others.every((other) => isDeepStrictEqual(other, kept)) && suits(kept, facts)
+  const isKept = kept !== undefined && others.every((other) => isSame(other, kept)) && suits(kept, facts)
   const isDeclaredAnew = inputs.some(
     ({ partitioner, before }) =>
       partitioner !== undefined && before !== undefined && (!before.isDeclared || before.partitioner !== partitioner),
@@ -125,6 +129,7 @@ async function placeGroup(deps: PlanDeps, facts: Facts): Promise<TopicPlacements
   if (found instanceof Error && !isKept) throw found
   const isChosen = found !== null && !(found instanceof Error)
   const chosen = isChosen ? found : (kept as KeyFunction)
+  const hasProducersState = !isRecorded(facts) && changelogsOf(topology, group.steps).some((own) => sizes.has(own))
   const place = ({ topic, placedAs, partitioner, role, before }: Facts['members'][number]): [string, Placement] => {
     const size = role === 'repartition' || isPerPartition(chosen, group) ? 0 : (sizes.get(topic) ?? 0)
     const mayDeclare = (isChosen || before === undefined) && size <= chosen.partitions
@@ -141,7 +146,10 @@ async function placeGroup(deps: PlanDeps, facts: Facts): Promise<TopicPlacements
       )
     const { generation = 0, ...last } = placementOf(facts.placements, placedAs) ?? {}
     const { partitions = size, isNarrowed: wasNarrowed = false }: Partial<Placement> = last
-    const isNarrowed = size > chosen.partitions && (wasNarrowed || partitions !== chosen.partitions)
+    const wasPerPartition =
+      facts.started.has(topic) && !hasProducersState && (before?.partitioner ?? 'custom') === 'custom'
+    const hasFewerTasks = size > chosen.partitions && partitions !== chosen.partitions
+    const isNarrowed = size > 1 && !isDeclared && (wasNarrowed || wasPerPartition || hasFewerTasks)
     const next = { ...chosen, ...(isDeclared && { isDeclared }), ...(isNarrowed && { isNarrowed }) }
     return [placedAs, { ...next, generation: generation + Number(generation === 0 || !isDeepStrictEqual(next, last)) }]
   }
@@ -149,7 +157,7 @@ async function placeGroup(deps: PlanDeps, facts: Facts): Promise<TopicPlacements
 }
 
 /** Whether this version can compute a function, and all keys that its steps take for equal get the same task by it. */
-export function suits(keyFunction: KeyFunction, { group, limit }: Pick<Facts, 'group' | 'limit'>): boolean {
+function suits(keyFunction: KeyFunction, { group, limit }: Pick<Facts, 'group' | 'limit'>): boolean {
   const { partitions, partitioner, encoding } = keyFunction
   const inputs = inputsOfGroup(group)
   if (partitions > limit && !isPerPartition(keyFunction, group)) return false
@@ -167,7 +175,7 @@ export function suits(keyFunction: KeyFunction, { group, limit }: Pick<Facts, 'g
 /** Returns the first function under which the state and the offsets stay valid, or the reason why there is none. */
 async function choose(deps: PlanDeps, facts: Facts): Promise<KeyFunction | MillraceError> {
   const { client, topology } = deps
-  const { group, members, sizes, limit } = facts
+  const { group, members, limit } = facts
   const inputs = members.filter(({ role }) => role !== 'repartition')
   const [source] = [...inputs, ...group.sources] as [SourceNode]
   const declared = inputs.find(({ partitioner }) => partitioner !== undefined)?.partitioner
@@ -179,7 +187,7 @@ async function choose(deps: PlanDeps, facts: Facts): Promise<KeyFunction | Millr
   const misaligned = findMisaligned(topology, new Map(topicsOf(group).map((topic) => [topic, limit])))
   if (group.steps.some(({ name }) => misaligned.some(({ step }) => step === name))) return own
   const known = members.flatMap(({ before }) => (before ? [keyFunctionOf(before)] : []))
-  const released = await releasedFunctions(client, { topology, group, sizes, limit, members })
+  const released = isRecorded(facts) ? [] : await releasedFunctions(client, { topology, ...facts })
   const candidates = (group.steps.length === 0 ? [own, ...known] : [...known, ...released, own]).filter(
     (candidate) =>
       suits(candidate, facts) &&
@@ -192,16 +200,24 @@ async function choose(deps: PlanDeps, facts: Facts): Promise<KeyFunction | Millr
       `${topology.name} joins ${names}, but not all of its inputs have the partitioner 'custom'.`,
       'Declare it for all of them, or for none.',
     )
-  const state = await keepingState(client, candidates, { application: topology.name, group, source, members })
+  const state = isRecorded(facts)
+    ? await keepingState(deps, candidates, facts)
+    : await explainingState(client, candidates, { application: topology.name, group, source, members })
   let left = state.candidates
   if (left.length === 0) return misplaced(topology.name, facts)
   let isMoving = state.exists
   for (const input of inputs) {
     const offsets = await readOffsets(deps, input.topic)
-    const before = input.before ?? offsets.placement
+    const before: Placement | undefined = input.before ?? offsets.find(({ task }) => task?.placement)?.task?.placement
     if (before === undefined || isPerPartition(before, group)) continue
     isMoving = true
-    left = await keepingProgress(client, left, { input, before, offsets })
+    for await (const records of readLag(client, input.topic, offsets)) {
+      // A task that reads only its own partition resumes at the group's offset, which is that of the slowest task.
+      if (input.partitioner !== undefined) left = []
+      else if (before.generation !== undefined) left = left.filter((candidate) => isSame(candidate, before))
+      else left = await keepingTasks(left, { input, before }, records)
+      if (left.length === 0) break
+    }
   }
   if (left.length === 0)
     return refusal(
@@ -216,7 +232,36 @@ async function choose(deps: PlanDeps, facts: Facts): Promise<KeyFunction | Millr
   return left[0] as KeyFunction
 }
 
-async function readOffsets({ client, topology }: PlanDeps, topic: string): Promise<TopicOffsets> {
+/** Whether this release has recorded a hash for the group. Otherwise, any state is where its producers have put it. */
+function isRecorded({ members }: Facts): boolean {
+  return members.some(({ before }) => before?.generation !== undefined && before.partitioner !== 'custom')
+}
+
+function isSame(a: Placement, b: Placement): boolean {
+  return isDeepStrictEqual(keyFunctionOf(a), keyFunctionOf(b))
+}
+
+function changelogsOf({ name }: Topology, steps: readonly StepNode[]): string[] {
+  return steps.flatMap(({ stores }) => stores.map((store) => changelogTopic(name, store)))
+}
+
+/** Returns the functions that each topic with state already has, and whether there is any state. */
+async function keepingState(
+  { client, topology }: PlanDeps,
+  given: readonly KeyFunction[],
+  { group, lineage, members, sizes }: Facts,
+): Promise<{ readonly candidates: KeyFunction[]; readonly exists: boolean }> {
+  const fixed: Placement[] = []
+  for (const { topic, before } of members) {
+    const fed = lineage.downstream([topic], ({ type }) => type !== 'write').map(({ name }) => name)
+    const steps = group.steps.filter(({ name }) => fed.includes(name))
+    for (const changelog of changelogsOf(topology, steps).filter((own) => sizes.has(own)))
+      if (before && (await client.admin.topicOffsets(changelog, 'latest')).some(Boolean)) fixed.push(before)
+  }
+  return { candidates: given.filter((own) => fixed.every((other) => isSame(own, other))), exists: fixed.length > 0 }
+}
+
+async function readOffsets({ client, topology }: PlanDeps, topic: string): Promise<PartitionOffsets[]> {
   const [{ topicId, partitions }] = (await client.admin.describeTopics([topic])) as [TopicMetadata]
   // The group loses its offsets with a deleted topic, whereas those of a migrated topic have its former ID.
   const isCurrent = (commit: NewOffset): boolean => !('states' in commit) || readCommitMetadata(commit).id === topicId

@@ -1,5 +1,5 @@
 import { getOrInsert } from '@millrace/base'
-import type { Client } from '@millrace/client'
+import type { Client, NewOffset } from '@millrace/client'
 import type { InputPosition } from '../input/input.ts'
 import { readCommitMetadata, type TaskOffsets } from '../resume/offset-metadata.ts'
 import type { Progress } from '../resume/progress.ts'
@@ -56,8 +56,7 @@ export class GroupOffsets {
   }
 
   committed({ offsets, topicIds }: Committed): void {
-    for (const { topic, partition, merged } of offsets)
-      if (merged?.task !== undefined) this.note(topicIds[topic] ?? '', partition, merged.task)
+    for (const { topic, partition, merged } of offsets) this.note(topicIds[topic] ?? '', partition, merged?.task)
   }
 
   /**
@@ -83,7 +82,8 @@ export class GroupOffsets {
   }
 
   /** Keeps the later of two commits, because a response can be older than a commit of this worker. */
-  private note(topicId: string, task: number, next: TaskOffsets): void {
+  private note(topicId: string, task: number, next: TaskOffsets | undefined): void {
+    if (next === undefined) return
     const { tasks } = this.known(topicId)
     const last = tasks.get(task)
     const isOlder = next.offsets.some(
@@ -98,17 +98,9 @@ export class GroupOffsets {
     if (world.now() - known.readAt < intervalMs) return
     known.readAt = Infinity
     const size = merged?.starts.length ?? 0
-    void readTopicOffsets(client, application, {
-      topic,
-      size,
-      isCurrent: (own) => readCommitMetadata(own).id === topicId,
-    })
-      .then((offsets) => {
-        for (let at = 0; at < size; at++) {
-          const { task } = offsets.of(at)
-          if (task !== undefined) this.note(topicId, at, task)
-        }
-      })
+    const isCurrent = (commit: NewOffset): boolean => readCommitMetadata(commit).id === topicId
+    void readTopicOffsets(client, application, { topic, size, isCurrent })
+      .then((partitions) => partitions.forEach(({ task }, at) => this.note(topicId, at, task)))
       // The next commit tries again.
       .catch(() => undefined)
       .finally(() => (known.readAt = world.now()))

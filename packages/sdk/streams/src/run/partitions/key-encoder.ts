@@ -4,8 +4,9 @@ import type { Partitioner, SourceNode } from '../../graph/node.ts'
 import type { KeyFunction } from '../../graph/placement.ts'
 import { orNothing } from '../../steps/tables.ts'
 import { bytes as raw, JSON_FORMAT } from '../../task/as-read.ts'
-import { withFieldOrder, withSortedFields } from '../../task/keys.ts'
+import { withSortedFields } from '../../task/keys.ts'
 import { forState } from '../../task/state-format.ts'
+import { inProducersJson, withProducersEncoding } from '../released-state/key-spellings.ts'
 
 export type Keyed = Pick<ConsumedRecord, 'topic' | 'key'> & Partial<Pick<ConsumedRecord, 'headers'>>
 
@@ -24,58 +25,32 @@ export function canonicalEncoding(format: Format<unknown>): Pick<KeyFunction, 'e
   return format === text || format === raw ? {} : { encoding: format === JSON_FORMAT ? 'json' : 'decoded' }
 }
 
-/** Computes the bytes of a topic's keys that a `KeyFunction` hashes. */
-export class KeyEncoder {
-  private readonly source: SourceNode
-  private readonly keyFunction: Partial<KeyFunction>
-  private readonly withSchema: ((key: unknown) => Uint8Array) | undefined
-  private readonly stateFormat: Format<unknown>
+/** Returns the function that turns a decoded key into the bytes that a `KeyFunction` hashes. */
+export async function keyEncoder(source: SourceNode, how: Partial<KeyFunction>): Promise<(key: unknown) => Uint8Array> {
+  const format = forState(source.key)
+  const encode = (key: unknown): Uint8Array => format.encode(key, { topic: source.topic, part: 'key' })
+  if (how.encoding === undefined) return encode
+  if (how.encoding === 'json') return (key) => respell(encode(key), how)
+  const encodeSorted = await withProducersEncoding(encode, source, how)
+  return (key) => encodeSorted(withSortedFields(key))
+}
 
-  private constructor(source: SourceNode, keyFunction: Partial<KeyFunction>, withSchema: KeyEncoder['withSchema']) {
-    this.source = source
-    this.keyFunction = keyFunction
-    this.withSchema = withSchema
-    this.stateFormat = forState(source.key)
-  }
+/** Returns the bytes that a `KeyFunction` hashes, or null for each record whose key is missing or cannot be decoded. */
+export async function encodeKeys(
+  source: SourceNode,
+  how: Partial<KeyFunction>,
+  records: readonly Keyed[],
+): Promise<(Uint8Array | null)[]> {
+  if (how.encoding === undefined) return records.map(({ key }) => key)
+  if (how.encoding === 'json') return records.map(({ key }) => key && respell(key, how))
+  const [encode, keys] = [await keyEncoder(source, how), await decodeKeys(source.key, records)]
+  return keys.map((key) => (key === null ? null : orNothing(() => encode(key)).value))
+}
 
-  static async load(source: SourceNode, keyFunction: Partial<KeyFunction>): Promise<KeyEncoder> {
-    const { encoding } = keyFunction
-    const context = { topic: source.topic, part: 'key' } as const
-    const withSchema = typeof encoding === 'number' ? await source.key.schemaIds?.encoder(encoding, context) : undefined
-    return new KeyEncoder(source, keyFunction, withSchema)
-  }
-
-  /** Returns null for each record whose key is missing or cannot be decoded. */
-  async ofRecords(records: readonly Keyed[]): Promise<(Uint8Array | null)[]> {
-    const { encoding } = this.keyFunction
-    if (encoding === undefined) return records.map(({ key }) => key)
-    if (encoding === 'json') return records.map(({ key }) => key && this.respell(key))
-    const keys = await decodeKeys(this.source.key, records)
-    return keys.map((key) => (key === null ? null : orNothing(() => this.ofKey(key)).value))
-  }
-
-  ofKey(given: unknown): Uint8Array {
-    const { encoding, fields } = this.keyFunction
-    const context = { topic: this.source.topic, part: 'key' } as const
-    if (encoding === undefined) return this.stateFormat.encode(given, context)
-    if (encoding === 'json') return this.respell(this.stateFormat.encode(given, context))
-    const key = withFieldOrder(withSortedFields(given), fields)
-    // A key that the schema cannot represent has never been written with it, so any fixed encoding will do.
-    return orNothing(() => this.withSchema?.(key)).value ?? this.stateFormat.encode(key, context)
-  }
-
-  /** Works without the key format of the application, so that a version with another format finds the same task. */
-  private respell(key: Uint8Array): Uint8Array {
-    if (hasOneSpelling(key)) return key
-    const { fields, isSpaced, isAscii } = this.keyFunction
-    const rewrite = () => JSON_FORMAT.encode(withFieldOrder(withSortedFields(JSON_FORMAT.decode(key)), fields))
-    const compact = orNothing(rewrite).value
-    if (compact === null || (isSpaced !== true && isAscii !== true)) return compact ?? key
-    let json = text.decode(compact)
-    if (isSpaced) json = json.replaceAll(/("(?:[^"\\]|\\.)*")|[:,]/g, (part, string?: string) => string ?? `${part} `)
-    if (isAscii) json = json.replaceAll(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
-    return text.encode(json)
-  }
+/** Works without the key format of the application, so that a version with another format finds the same task. */
+function respell(key: Uint8Array, how: Partial<KeyFunction>): Uint8Array {
+  if (hasOneSpelling(key)) return key
+  return orNothing(() => inProducersJson(withSortedFields(JSON_FORMAT.decode(key)), how)).value ?? key
 }
 
 /** Whether a key consists of digits, or is a JSON string of printable ASCII characters without escapes. */
@@ -102,11 +77,12 @@ export async function decodeKeys(format: Format<unknown>, records: readonly Keye
 
 /** Returns the task of each record. That of a record without a usable key follows from its partition. */
 export async function findTasks(
-  encoder: KeyEncoder,
-  { partitioner, partitions }: KeyFunction,
+  source: SourceNode,
+  keyFunction: KeyFunction,
   records: readonly (Keyed & { readonly partition: number })[],
 ): Promise<number[]> {
-  const keys = partitions === 1 || partitioner === 'custom' ? [] : await encoder.ofRecords(records)
+  const { partitioner, partitions } = keyFunction
+  const keys = partitions === 1 || partitioner === 'custom' ? [] : await encodeKeys(source, keyFunction, records)
   return records.map(({ partition }, at) => {
     const key = keys[at]
     return key ? partitionBy(partitioner, key, partitions) : partition % partitions

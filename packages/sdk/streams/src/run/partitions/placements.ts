@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { MillraceError } from '@millrace/base'
-import type { ConsumedRecord } from '@millrace/client'
+import type { CallOptions, ConsumedRecord } from '@millrace/client'
 import { describe } from '../../graph/describe.ts'
 import { Lineage } from '../../graph/lineage.ts'
 import type { SourceNode } from '../../graph/node.ts'
@@ -18,15 +18,14 @@ import {
 import { type SubTopology, topologyTopic } from '../../graph/topology.ts'
 import type { CommitRecord } from '../commit/outputs.ts'
 import { coalesce } from '../coalesce.ts'
+import { leaderless } from '../input/logs.ts'
 import { findTopics } from '../topics.ts'
 import { storedVersion, storeProposal, withProposal } from '../versions/stored-topology.ts'
 import type { World } from '../world.ts'
 import type { PlanDeps } from './choose-placement.ts'
 import { countPartitions, type Plan } from './counts.ts'
-import { canonicalEncoding, findTasks, KeyEncoder, partitionBy } from './key-encoder.ts'
+import { canonicalEncoding, findTasks, keyEncoder, partitionBy } from './key-encoder.ts'
 
-/** How long a check waits for the end offset of the topology's topic. */
-const CHECK_MS = 1_000
 /** How long a commit waits for the partition counts. */
 const CONFIRM_MS = 30_000
 
@@ -44,7 +43,6 @@ export class Placements {
   private readonly lineage: Lineage
   /** For each repartition topic whose records the producer would misplace, the placement that they follow instead. */
   private readonly routes = new Map<string, Placement>()
-  private readonly encoders = new Map<string, KeyEncoder>()
   private readonly hasGrown = coalesce(() => this.findGrowth())
   /** The inputs that have a placement or feed state. */
   private watched: readonly string[] = []
@@ -76,9 +74,7 @@ export class Placements {
 
   /** Tasks that have taken over the partitions of others mark their watermarks with new IDs, which start afresh. */
   markerSuffix({ sources }: SubTopology): string {
-    const counts = sources.flatMap(({ topic }) =>
-      this.of(topic)?.isNarrowed ? (this.of(topic)?.partitions ?? []) : [],
-    )
+    const counts = sources.map(({ topic }) => this.of(topic)).flatMap((own) => (own?.isNarrowed ? own.partitions : []))
     return counts.length === 0 ? '' : `/${counts.join()}`
   }
 
@@ -100,7 +96,6 @@ export class Placements {
       (topic) => !repartitions.has(topic) && (this.of(topic) || this.lineage.fedBy([topic]).length > 0),
     )
     this.revision++
-    this.encoders.clear()
     this.routes.clear()
     for (const group of this.groups) {
       const [first] = placedSources(topology, group, counts.get(topicsOf(group)[0] ?? '') ?? 1)
@@ -111,16 +106,16 @@ export class Placements {
     return counts
   }
 
-  /** Whether another worker has changed the placement of an input. A failed check is repeated by the next call. */
-  async isOutdated(): Promise<boolean> {
+  /** Whether another worker has changed the placement of an input. Rejects if that cannot be told. */
+  async isOutdated(options?: CallOptions): Promise<boolean> {
     const { client, topology } = this.deps
-    const partitions = [{ topic: topologyTopic(topology.name), partition: 0 }]
-    const [end] = await client.admin.partitionOffsets(partitions, 'latest', { timeoutMs: CHECK_MS }).catch(() => [])
-    if (typeof end !== 'number' || end === this.readUntil) return false
+    const topic = topologyTopic(topology.name)
+    const [end] = await client.admin.partitionOffsets([{ topic, partition: 0 }], 'latest', options)
+    if (typeof end !== 'number') throw leaderless(topic, 0)
+    if (end === this.readUntil) return false
     const stored = await this.readStored()
-    const generation = (all: TopicPlacements, topic: string): number => placementOf(all, topic)?.generation ?? 0
-    if (this.lineage.topics.some((topic) => generation(stored, topic) > generation(this.plan.placements, topic)))
-      return true
+    const generation = (all: TopicPlacements, input: string): number => placementOf(all, input)?.generation ?? 0
+    if (this.lineage.topics.some((input) => generation(stored, input) > generation(this.all, input))) return true
     this.readUntil = end
     return false
   }
@@ -137,32 +132,29 @@ export class Placements {
   async partitionOfKey({ topic }: SourceNode, key: unknown): Promise<number | undefined> {
     const placement = this.of(topic) ?? this.routes.get(topic)
     if (placement === undefined) return undefined
-    return partitionBy(placement.partitioner, (await this.encoder(topic, placement)).ofKey(key), placement.partitions)
+    const encode = await keyEncoder(this.sourceOf(topic), placement)
+    return partitionBy(placement.partitioner, encode(key), placement.partitions)
   }
 
   /** Returns the task of each record of a topic that has a placement. */
   async tasksOf(topic: string, records: Parameters<typeof findTasks>[2]): Promise<number[]> {
     const placement = this.of(topic) ?? this.routes.get(topic)
     if (placement === undefined) throw new OutdatedTask()
-    return findTasks(await this.encoder(topic, placement), placement, records)
+    return findTasks(this.sourceOf(topic), placement, records)
   }
 
-  /** Returns the function that rejects if a key is not where the declared partitioner of an input puts it. */
-  checkerOf(topic: string): ((records: readonly ConsumedRecord[]) => Promise<void>) | undefined {
+  /** Rejects if a key is not where the declared partitioner of an input puts it. */
+  async check(topic: string, records: readonly ConsumedRecord[]): Promise<void> {
     const { isDeclared, partitioner, partitions } = this.of(topic) ?? {}
-    if (isDeclared !== true || partitioner === 'custom' || partitions === 1) return undefined
-    return async (records) => {
-      const tasks = await this.tasksOf(topic, records)
-      const stray = records.find(({ partition }, at) => tasks[at] !== partition)
-      if (stray === undefined) return
-      throw new MillraceError(
-        'CONFIG_INVALID',
-        `The key at offset ${stray.offset} of topic ${topic} partition ${stray.partition} is not where the declared partitioner ${partitioner} puts it. A JSON key must have no spaces, and its fields must be sorted.`,
-        {
-          fix: `Remove the option partitioner from ${topic}: the tasks then read all partitions, and keep their state.`,
-        },
-      )
-    }
+    if (isDeclared !== true || partitioner === 'custom' || partitions === 1) return
+    const tasks = await this.tasksOf(topic, records)
+    const stray = records.find(({ partition }, at) => tasks[at] !== partition)
+    if (stray === undefined) return
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      `The key at offset ${stray.offset} of topic ${topic} partition ${stray.partition} is not where the declared partitioner ${partitioner} puts it. A JSON key must have no spaces, and its fields must be sorted.`,
+      { fix: `Remove the option partitioner from ${topic}: the tasks then read all partitions, and keep their state.` },
+    )
   }
 
   /** Sends the records of repartition topics to the tasks that have the state of their keys. */
@@ -206,11 +198,5 @@ export class Placements {
   private sourceOf(topic: string): SourceNode {
     const sources = this.groupOf(topic)?.sources ?? this.deps.topology.parts.flatMap((part) => part.sources)
     return sources.find((source) => source.topic === topic) as SourceNode
-  }
-
-  private async encoder(topic: string, placement: Placement): Promise<KeyEncoder> {
-    const encoder = this.encoders.get(topic) ?? (await KeyEncoder.load(this.sourceOf(topic), placement))
-    if (placement === (this.of(topic) ?? this.routes.get(topic))) this.encoders.set(topic, encoder)
-    return encoder
   }
 }

@@ -13,14 +13,15 @@ import {
   countingSteps,
   decideResumption,
   isOfDeletedTopic,
+  refuse,
   type ResumeFacts,
   type Resumption,
   withinLog,
 } from '../resume/resume.ts'
 import type { World } from '../world.ts'
 import type { Placements } from './placements.ts'
-import { upgradeCommit } from './released-formats.ts'
-import { type PartitionOffsets, positionOf, readTopicOffsets, type TopicOffsets } from './topic-offsets.ts'
+import { upgradeCommit } from '../released-state/formats.ts'
+import { type PartitionOffsets, positionOf, readTopicOffsets } from './topic-offsets.ts'
 
 const CLAIMS_POLL_MS = 50
 const CLAIMS_TIMEOUT_MS = 30_000
@@ -28,7 +29,6 @@ const CLAIMS_TIMEOUT_MS = 30_000
 interface MergedInput {
   readonly topic: string
   readonly placement: Placement
-  readonly offsets: TopicOffsets
   readonly partitions: readonly PartitionOffsets[]
 }
 
@@ -47,12 +47,19 @@ export async function resumeMerged(
   for (const [topic, { partitionCount: size }] of given.logs) {
     const placement = placements.of(topic)
     if (placement === undefined) continue
-    if (size < placement.partitions) throw shrunk(topic, placement)
+    if (size < placement.partitions)
+      refuse(
+        `The topic ${topic} was recreated with fewer partitions than it has tasks.`,
+        `Give it ${placement.partitions} partitions, or restart all workers.`,
+      )
     if (!placements.isMerged(topic)) continue
     const isCurrent = (commit: NewOffset): boolean => !isOfDeletedTopic(given, commit)
-    const offsets = await readTopicOffsets(client, given.topology.name, { topic, size, isCurrent })
-    const partitions = Array.from({ length: placements.size(topic) }, (_, at) => review(given, topic, offsets.of(at)))
-    inputs.push({ topic, placement, offsets, partitions })
+    const found = await readTopicOffsets(client, given.topology.name, {
+      topic,
+      size: placements.size(topic),
+      isCurrent,
+    })
+    inputs.push({ topic, placement, partitions: found.map((own) => review(given, topic, own)) })
   }
   const facts = inputs.reduce(withOwnOffset, given)
   let decided = decideResumption(facts)
@@ -61,16 +68,6 @@ export async function resumeMerged(
     partitions.flatMap(({ isClaimed }, partition) => (isClaimed ? [] : { topic, partition })),
   )
   return { ...decided, unclaimed }
-}
-
-function shrunk(topic: string, { partitions }: Placement): MillraceError {
-  return new MillraceError(
-    'REQUEST_REFUSED',
-    `The topic ${topic} was recreated with fewer partitions than it has tasks.`,
-    {
-      fix: `Give it ${partitions} partitions, or restart all workers.`,
-    },
-  )
 }
 
 /** Decides what a lost or changed offset means for the state. Throws if a step would count records twice. */
@@ -121,12 +118,13 @@ async function withAllOffsets(
   const { topic, placement, partitions } = input
   const position = decided.offsets.find((own) => own.topic === topic) as InputPosition
   const { task, last, isClaimed: hasClaimed } = partitions[facts.partition] as PartitionOffsets
-  if (task?.offsets.length === 0) throw lostOffsets(facts, topic)
-  const all = partitions.map((_, partition) => ({ topic, partition }))
-  const [firsts, ends] = await Promise.all([
-    client.admin.partitionOffsets(all, 'earliest'),
-    client.admin.partitionOffsets(all, 'latest'),
-  ])
+  if (task?.offsets.length === 0)
+    refuse(
+      `${facts.topology.name}-topology-offsets has lost the offsets of the task in ${topic}.`,
+      'Set the offsets of the group in all partitions of that input to where the application should resume.',
+    )
+  const firsts = await client.admin.topicOffsets(topic, 'earliest')
+  const ends = await client.admin.topicOffsets(topic, 'latest')
   const warnings = [...decided.warnings]
   const isRecreated = last === undefined && decided.unchecked.includes(topic)
   // A claim is a commit too, but the task has read nothing yet.
@@ -172,16 +170,6 @@ async function withAllOffsets(
     times,
     offsets: decided.offsets.map((own) => (own === position ? { ...position, merged } : own)),
   }
-}
-
-function lostOffsets({ topology }: ResumeFacts, topic: string): MillraceError {
-  return new MillraceError(
-    'CONFIG_INVALID',
-    `${topology.name}-topology-offsets has lost the offsets of the task in ${topic}.`,
-    {
-      fix: 'Set the offsets of the group in all partitions of that input to where the application should resume.',
-    },
-  )
 }
 
 /** Resolves when the partitions are claimed, or when the signal is aborted. */

@@ -1,11 +1,10 @@
 // Each task of a merged input has an offset in every partition, and commits them in the metadata for its own partition.
 // The group's offset in a partition is the lowest of these. Task `partition % tasks` commits it.
-import type { Client, NewOffset } from '@millrace/client'
-import type { KeyFunction } from '../../graph/placement.ts'
+import type { Client, ConsumedRecord, NewOffset } from '@millrace/client'
 import { readCommitMetadata, type Start, type TaskOffsets, wasSetManually } from '../resume/offset-metadata.ts'
 import { type ProcessedOffset, processedTopic, readBackups } from '../resume/processed-offsets.ts'
 import { findTopics } from '../topics.ts'
-import { upgradeCommit } from './released-formats.ts'
+import { upgradeCommit } from '../released-state/formats.ts'
 
 /** What is recorded about one partition. */
 export interface PartitionOffsets {
@@ -21,40 +20,6 @@ export interface PartitionOffsets {
   readonly start: Start | undefined
   /** The offset that no task is behind. */
   readonly shown: number | undefined
-}
-
-/** The committed offsets of all tasks in one input. */
-export class TopicOffsets {
-  private readonly all = new Map<number, PartitionOffsets>()
-
-  constructor(commits: readonly NewOffset[], backups: readonly ProcessedOffset[]) {
-    for (const partition of new Set([...commits, ...backups].map((commit) => commit.partition))) {
-      const isOwn = (commit: NewOffset): boolean => commit.partition === partition
-      this.all.set(partition, describePartition(commits.find(isOwn), backups.find(isOwn)))
-    }
-  }
-
-  /** The function by which the tasks have divided the records, if any has committed. */
-  get placement(): KeyFunction | undefined {
-    return this.all.values().find(({ task }) => task?.placement !== undefined)?.task?.placement
-  }
-
-  of(partition: number): PartitionOffsets {
-    return this.all.get(partition) ?? describePartition(undefined, undefined)
-  }
-
-  /** Returns where a task resumes in a partition, or undefined if that has never been read. */
-  position(task: number, partition: number): number | undefined {
-    return positionOf(this.of(task).task, partition, this.of(partition))
-  }
-
-  /** For each partition, the offsets that some of the tasks have passed and others may not have. */
-  spans(tasks: number): { readonly partition: number; readonly from: number; readonly to: number }[] {
-    return Array.from(this.all).flatMap(([partition, { shown = 0 }]) => {
-      const to = Math.max(...Array.from({ length: tasks }, (_, task) => this.position(task, partition) ?? 0))
-      return to > shown ? { partition, from: shown, to } : []
-    })
-  }
 }
 
 /** A forward reset moves only the tasks that are behind it, and a rewind moves each task once. */
@@ -84,26 +49,43 @@ function isAbridged(commit: NewOffset): boolean {
   return readCommitMetadata(commit).task?.offsets.length === 0
 }
 
-/**
- * Reads the offsets of an input with `size` partitions. `isCurrent` leaves out those of a deleted topic with its name.
- */
+/** Reads what is recorded about the `size` partitions of an input. `isCurrent` leaves out a deleted topic's commits. */
 export async function readTopicOffsets(
   client: Client,
   application: string,
-  {
-    topic,
-    size,
-    isCurrent = () => true,
-  }: { readonly topic: string; readonly size: number; readonly isCurrent?: (commit: NewOffset) => boolean },
-): Promise<TopicOffsets> {
-  const isOwn = (commit: NewOffset): boolean => commit.topic === topic && isCurrent(commit)
-  const read = async (): Promise<NewOffset[]> => (await client.admin.groups.offsets(application)).filter(isOwn)
-  const commits = await read()
-  const isComplete =
-    commits.length >= size && commits.every((own) => !wasSetManually(own) && !isAbridged(upgradeCommit(own)))
-  if (isComplete || (await findTopics(client, [processedTopic(application).name])).length === 0)
-    return new TopicOffsets(commits, [])
-  const backups = (await readBackups(client, application)).filter(isOwn)
-  // Other tasks may have committed meanwhile. A backup that is newer than the group's offset would look like a rewind.
-  return new TopicOffsets(await read(), backups)
+  { topic, size, isCurrent }: { topic: string; size: number; isCurrent: (commit: NewOffset) => boolean },
+): Promise<PartitionOffsets[]> {
+  const byPartition = <C extends NewOffset>(all: readonly C[]): (C | undefined)[] => {
+    const own = all.filter((commit) => commit.topic === topic && isCurrent(commit))
+    return Array.from({ length: size }, (_, at) => own.find(({ partition }) => partition === at))
+  }
+  let commits = byPartition(await client.admin.groups.offsets(application))
+  let backups: (ProcessedOffset | undefined)[] = []
+  const isComplete = commits.every((own) => own && !wasSetManually(own) && !isAbridged(upgradeCommit(own)))
+  if (!isComplete && (await findTopics(client, [processedTopic(application).name])).length > 0) {
+    backups = byPartition(await readBackups(client, application))
+    // Other tasks may have committed meanwhile. A backup newer than the group's offset would look like a rewind.
+    commits = byPartition(await client.admin.groups.offsets(application))
+  }
+  return commits.map((commit, at) => describePartition(commit, backups[at]))
+}
+
+/** Reads the records of an input that some of its tasks have passed, and others may not have. */
+export async function* readLag(
+  client: Client,
+  topic: string,
+  partitions: readonly PartitionOffsets[],
+): AsyncGenerator<readonly ConsumedRecord[]> {
+  for (const [partition, own] of partitions.entries()) {
+    const end = Math.max(...partitions.map(({ task }) => positionOf(task, partition, own) ?? 0))
+    if (end <= (own.shown ?? 0)) continue
+    const offset = Math.max(own.shown ?? 0, (await client.admin.offsets(topic, partition)).earliest)
+    for await (const batch of client
+      .consumer({ assign: [{ topic, partition, from: { offset } }], until: 'end' })
+      .batches()) {
+      const records = batch.filter((record) => record.offset < end)
+      if (records.length === 0) break
+      yield records
+    }
+  }
 }

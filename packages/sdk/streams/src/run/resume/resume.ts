@@ -411,6 +411,6 @@ function shortHash(texts: readonly string[]): string {
   return hash('sha256', texts.toSorted().join(), 'base64url').slice(0, 8)
 }
 
-function refuse(message: string, fix: string): never {
+export function refuse(message: string, fix: string): never {
   throw new MillraceError('REQUEST_REFUSED', message, { fix })
 }

@@ -1,4 +1,4 @@
-import { ErrorCode, exponentialBackoff, isRetriable, MillraceError } from '@millrace/base'
+import { ErrorCode, exponentialBackoff, isRetriable } from '@millrace/base'
 import { BatchError, findAuthorizationError, KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
 import { sleep } from '@millrace/client/internal'
 import type { SourceNode } from '../../graph/node.ts'
@@ -8,6 +8,7 @@ import type { InputWatch } from '../input/input-watch.ts'
 import { AtLeastOnce, type Commit, ExactlyOnce, type Outputs } from '../commit/outputs.ts'
 import { OutdatedTask, type Placements } from '../partitions/placements.ts'
 import { awaitClaims, type MergedResumption, resumeMerged } from '../partitions/resume-merged.ts'
+import { checkOldWorkers } from '../released-state/old-workers.ts'
 import { readProcessed } from '../input/merged-partitions.ts'
 import { checkChangelogEnds } from '../resume/changelog-ends.ts'
 import { startOffsetsById } from '../resume/changelog-start-offsets.ts'
@@ -15,7 +16,7 @@ import { checkNoTransaction, checkSameTopics, type TaskScope } from '../input/lo
 import { lostTombstones, uncheckedTopics } from '../state/lost-tombstones.ts'
 import { abridge, isTooLong } from '../resume/offset-metadata.ts'
 import { processedRecord } from '../resume/processed-offsets.ts'
-import { offsetsToCommit } from '../resume/progress.ts'
+import { offsetsToCommit, type Progress } from '../resume/progress.ts'
 import { isComplete, restore } from '../state/restore.ts'
 import type { Resumption } from '../resume/resume.ts'
 import { readResumeFacts } from '../resume/resume-facts.ts'
@@ -173,7 +174,7 @@ export class TaskRunner {
     await this.deps.turn(this.ending.signal)
     if (this.restarting.signal.aborted) return
     this.revision = this.deps.placements.revision
-    this.checkOtherWorkers()
+    checkOldWorkers(this.deps)
     await this.written.read()
     // Stop here if the task is ending. Another worker may own it by now, and a new producer would fence that worker.
     this.ending.signal.throwIfAborted()
@@ -239,33 +240,21 @@ export class TaskRunner {
     return subTopology.sources.some(matters)
   }
 
-  /** Throws a retriable error while a worker is in the group that would misread the commits of a merged input. */
-  private checkOtherWorkers(): void {
-    const { subTopology, placements, members } = this.deps
-    const merged = subTopology.sources.find(({ topic }) => placements.isMerged(topic))
-    if (merged === undefined || members.allCanMerge) return
-    throw new MillraceError(
-      'REQUEST_REFUSED',
-      `The task reads its keys from all partitions of ${merged.topic}, and waits until all workers of the group do so.`,
-      { retriable: true, fix: 'Stop the workers that run an earlier release of the library.' },
-    )
-  }
-
   /** Claims the partitions for which this task commits, and waits for the other tasks to claim theirs. */
   private async claim(found: MergedResumption, outputs: Pick<Outputs, 'commit'>): Promise<never> {
-    const { world, client, topology, subTopology } = this.deps
+    const { world, client, topology } = this.deps
     const isOwn = ({ topic, partition }: MergedResumption['unclaimed'][number]): boolean =>
       found.offsets.some((input) => input.topic === topic && input.merged?.shown.has(partition) === true)
-    const progress = { ...found, startOffsets: startOffsetsById(subTopology, found.storeStarts) }
-    if (found.unclaimed.some(isOwn))
-      await outputs.commit({
-        records: [],
-        changes: [],
-        offsets: offsetsToCommit(subTopology, progress, world.wallMs()),
-      })
+    const startOffsets = startOffsetsById(this.subTopology, found.storeStarts)
+    if (found.unclaimed.some(isOwn)) await this.commitOffsets(outputs, { ...found, startOffsets })
     const signal = AbortSignal.any([this.ending.signal, this.restarting.signal])
     await awaitClaims({ world, client, application: topology.name }, found.unclaimed, signal)
     throw new OutdatedTask()
+  }
+
+  private async commitOffsets(outputs: Pick<Outputs, 'commit'>, progress: Progress): Promise<void> {
+    const offsets = offsetsToCommit(this.subTopology, progress, this.deps.world.wallMs())
+    await outputs.commit({ records: [], changes: [], offsets })
   }
 
   private async fence(task: string): Promise<void> {
@@ -325,12 +314,7 @@ export class TaskRunner {
     // - The offsets have expired, and were recovered from the local disk. The task's next owner may not have that disk.
     //   The next application version cannot rely on the disk either, because it may read a different input.
     const mustCommit = (!isTransactional && found.states !== null) || found.offsets.some(({ offset }) => offset > 0)
-    if (mustCommit && found.isCommitMissing === true)
-      await outputs.commit({
-        records: [],
-        changes: [],
-        offsets: offsetsToCommit(subTopology, progress, world.wallMs()),
-      })
+    if (mustCommit && found.isCommitMissing === true) await this.commitOffsets(outputs, progress)
     const ending = AbortSignal.any([signal, this.restarting.signal])
     void snapshots?.begin()
     const hasAll = (): Promise<boolean> => isComplete({ ...restoreContext, storeStarts })

@@ -27,7 +27,7 @@ import type { Topology } from '../../graph/topology.ts'
 import { readMarker } from '../../task/event-time.ts'
 import { withSortedKeys } from '../../task/sorted-keys.ts'
 import { SCHEMAS_HEADER } from './stored-schemas.ts'
-import { withReleasedProposal } from '../partitions/released-formats.ts'
+import { withReleasedProposal } from '../released-state/formats.ts'
 import { findLastActiveVersion, readCommitMetadata, wasSetManually } from '../resume/offset-metadata.ts'
 import { createTopics, findTopics } from '../topics.ts'
 

@@ -8,7 +8,11 @@ it('keeps reading when a task consumes a batch in the microtask after it has arr
   }
   const client = { consumer: () => ({ batches }) } as unknown as Client
   const position = { topic: 'orders', partition: 0, offset: 0 }
-  const input = new Input(openFeed(client, position), position, { changed: () => undefined, now: () => 0 })
+  const input = new Input(openFeed(client, position), position, {
+    changed: () => undefined,
+    failed: () => undefined,
+    now: () => 0,
+  })
   // Consume from microtasks, as a task does when it resumes after loading a schema for another input.
   for (let turn = 0; turn < 1000; turn++) {
     await Promise.resolve()

@@ -95,11 +95,45 @@ it('waits for an open transaction long after another one was aborted', async () 
   })
   await expect(aborted).rejects.toThrow('cancelled')
   await expect.poll(() => inputs.heads()).toHaveLength(1)
+  for (const head of inputs.heads()) inputs.consume(head)
   await producer.transaction(async (open) => {
     await open.send({ topic: 'prices', value: 'committed' })
     skippedMs = 121_000
+    await cluster.send('orders', [{ value: 'order' }])
     await expectToWait()
   })
+  await expect.poll(() => inputs.heads()).toHaveLength(2)
+  inputs.close()
+})
+
+it('an event waits for a row that was written just before it, although the table is fetched more slowly', async () => {
+  await using cluster = await createTestCluster({ topics: { orders: { records: [{ value: 'first' }] }, prices: {} } })
+  const { client } = cluster
+  const [open, fetched] = [client.consumer.bind(client), Promise.withResolvers<void>()]
+  using _ = vi.spyOn(client, 'consumer').mockImplementation((options) => {
+    const consumer = open(options)
+    const batches = consumer.batches()
+    if (JSON.stringify(options).includes('prices'))
+      consumer.batches = async function* () {
+        await fetched.promise
+        yield* batches
+      }
+    return consumer
+  })
+  // The whole test takes a few milliseconds on this clock.
+  const world = { ...PROCESS, now: () => performance.now() / 10_000 }
+  const partitions = ['orders', 'prices'].map((topic) => ({ topic, partition: 0, offset: 0 }))
+  const inputs = new Inputs({ ...DEPS, world, client }, partitions, 60_000)
+  await expect.poll(() => inputs.heads()).toHaveLength(1)
+  for (const head of inputs.heads()) inputs.consume(head)
+  await cluster.send('prices', [{ value: 'price' }])
+  await cluster.send('orders', [{ value: 'second' }])
+  await expect.poll(() => inputs['all'][0]?.head).toBeDefined()
+  for (let turn = 0; turn < 5; turn++) {
+    expect(inputs.heads()).toEqual([])
+    await inputs.wait(20)
+  }
+  fetched.resolve()
   await expect.poll(() => inputs.heads()).toHaveLength(2)
   inputs.close()
 })

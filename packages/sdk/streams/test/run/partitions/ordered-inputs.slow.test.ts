@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { text } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'
-import { type App, collect, count, streams } from '@millrace/streams'
+import { type App, collect, count, type Partitioner, streams } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { LOG } from '../application.ts'
@@ -150,23 +150,26 @@ it.each(['repartitioned', 'directly'] as const)(
   },
 )
 
-it('refuses to divide an input anew until its tasks are at the same offsets', async () => {
+it.each([
+  ['custom', 'crc32'],
+  ['murmur2', 'murmur2'],
+] as const)('declares %s only once the tasks are at the same offsets', async (partitioner, producers) => {
   await using cluster = await startCluster({ topics })
   const failure = Promise.withResolvers<never>()
-  const version = (declared: { partitioner?: 'custom' }, stuck = ''): App => {
+  const version = (declared: { partitioner?: Partitioner }, stuck = ''): App => {
     const app = streams('app')
     const events = app.stream('events', { value: text, ...declared })
     events.mapAsync(async (value, { key }) => (key === stuck ? failure.promise : value)).to('out')
     return app
   }
-  await cluster.send('events', placed('a', 3, { partitioner: 'crc32' }))
+  await cluster.send('events', placed('a', 3, { partitioner: producers }))
   await using first = await start(cluster, version({}, 'key-0'))
   await cluster.records('out', { count: 1 })
   failure.reject(new Error('broken'))
   await expect(first.finished).rejects.toThrow('broken')
   const warnings: unknown[] = []
   const log = { ...LOG, warn: (_: unknown, message: unknown) => warnings.push(message) }
-  await using second = await start(cluster, version({ partitioner: 'custom' }), { log })
+  await using second = await start(cluster, version({ partitioner }), { log })
   expect(warnings.join()).toContain('these are at different offsets')
   await cluster.caughtUp('app')
   await second.close()

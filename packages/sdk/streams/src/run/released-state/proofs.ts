@@ -1,13 +1,12 @@
-// A topic gets another `KeyFunction` only if that moves nothing: neither a stored key, nor a record that some tasks
-// have passed and others have not. Both proofs read everything that they depend on.
+// Releases before 0.5 did not record where a key's state is, so a `KeyFunction` must be proven: it may move neither a
+// stored key, nor a record that some tasks have passed and others have not.
 import type { Client, ConsumedRecord } from '@millrace/client'
 import type { SourceNode } from '../../graph/node.ts'
 import type { KeyFunction, KeyGroup, Placement } from '../../graph/placement.ts'
 import { changelogTopic } from '../../graph/topology.ts'
 import { orNothing } from '../../steps/tables.ts'
+import { findTasks, keyEncoder, partitionBy } from '../partitions/key-encoder.ts'
 import { findTopics } from '../topics.ts'
-import { findTasks, KeyEncoder, partitionBy } from './key-encoder.ts'
-import type { TopicOffsets } from './topic-offsets.ts'
 
 /** An entry of a changelog. `key` is null for timers and subscriptions, which are not stored by the keys of records. */
 interface StoredKey {
@@ -24,21 +23,23 @@ interface StateFacts {
 }
 
 /** Returns the functions that give every stored key to the task that has it, and whether there is any state. */
-export async function keepingState(
+export async function explainingState(
   client: Client,
   given: readonly KeyFunction[],
   { application, group, source, members }: StateFacts,
 ): Promise<{ readonly candidates: KeyFunction[]; readonly exists: boolean }> {
-  let left = await withEncoders(source, given)
+  let left = await Promise.all(
+    given.map(async (candidate) => ({ candidate, encode: await keyEncoder(source, candidate) })),
+  )
   let exists = false
   // State is where the producers have put its keys, unless the tasks have read all partitions.
   const isAsProduced = members.every(({ before }) => before === undefined || before.isDeclared === true)
   for await (const stored of readStoredKeys(client, application, group)) {
     exists ||= stored.length > 0
-    left = left.filter(({ candidate: { partitioner, partitions }, encoder }) =>
+    left = left.filter(({ candidate: { partitioner, partitions }, encode }) =>
       stored.every(({ key, task }) => {
         if (partitioner === 'custom' || task >= partitions) return isAsProduced && task < partitions
-        return key === null || orNothing(() => partitionBy(partitioner, encoder.ofKey(key), partitions)).value === task
+        return key === null || orNothing(() => partitionBy(partitioner, encode(key), partitions)).value === task
       }),
     )
     if (left.length === 0) break
@@ -65,43 +66,14 @@ export async function* readStoredKeys(
     }
 }
 
-/** Returns the functions under which each record between the slowest and the fastest task keeps its task. */
-export async function keepingProgress(
-  client: Client,
+/** Returns the functions that give each of these records to the same task as `before` did. */
+export async function keepingTasks(
   given: readonly KeyFunction[],
-  {
-    input,
-    before,
-    offsets,
-  }: { readonly input: SourceNode; readonly before: KeyFunction; readonly offsets: TopicOffsets },
+  { input, before }: { readonly input: SourceNode; readonly before: KeyFunction },
+  records: readonly ConsumedRecord[],
 ): Promise<KeyFunction[]> {
-  let left = await withEncoders(input, given)
   // The function that has decoded the keys so far may have had another format, so its tasks cannot be computed.
-  const [former] = await withEncoders(
-    input,
-    typeof before.encoding === 'number' || before.encoding === 'decoded' ? [] : [before],
-  )
-  for (const { partition, from, to } of offsets.spans(before.partitions)) {
-    const { earliest } = await client.admin.offsets(input.topic, partition)
-    const assign = [{ topic: input.topic, partition, from: { offset: Math.max(from, earliest) } }]
-    for await (const batch of client.consumer({ assign, until: 'end' }).batches()) {
-      const records = batch.filter(({ offset }) => offset < to)
-      if (records.length === 0) break
-      const tasks = former && (await findTasks(former.encoder, before, records))
-      if (tasks === undefined || (input.partitioner !== undefined && tasks.some((task) => task !== partition)))
-        return []
-      const found = await Promise.all(left.map(({ encoder, candidate }) => findTasks(encoder, candidate, records)))
-      left = left.filter((_, at) => found[at]?.join() === tasks.join())
-    }
-  }
-  return left.map(({ candidate }) => candidate)
-}
-
-function withEncoders(
-  source: SourceNode,
-  candidates: readonly KeyFunction[],
-): Promise<{ readonly candidate: KeyFunction; readonly encoder: KeyEncoder }[]> {
-  return Promise.all(
-    candidates.map(async (candidate) => ({ candidate, encoder: await KeyEncoder.load(source, candidate) })),
-  )
+  if (typeof before.encoding === 'number' || before.encoding === 'decoded') return []
+  const [tasks, ...found] = await Promise.all([before, ...given].map((own) => findTasks(input, own, records)))
+  return given.filter((_, at) => found[at]?.join() === tasks?.join())
 }

@@ -1,13 +1,13 @@
 // Migrates the state of releases before 0.5. They kept a key's state in the task of the partition that its producer had
 // chosen, and 0.4 recorded a guess at the producers' partitioner. The state stays where it is. The migration lists the
-// functions of a decoded key that could have put it there, and `keepingState` proves one by reading all of the state.
+// functions of a decoded key that could have put it there, and `explainingState` proves one by reading all state.
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { isEnvironmentError } from '../../errors.ts'
 import { HASHES, type SourceNode } from '../../graph/node.ts'
 import { hashingSink, type KeyFunction, type KeyGroup, type Placement } from '../../graph/placement.ts'
 import { changelogTopic, type Topology } from '../../graph/topology.ts'
-import type { PartitionCounts } from './counts.ts'
-import { canonicalEncoding, decodeKeys, findTasks, KeyEncoder } from './key-encoder.ts'
+import type { PartitionCounts } from '../partitions/counts.ts'
+import { canonicalEncoding, decodeKeys, findTasks, keyEncoder } from '../partitions/key-encoder.ts'
 import { readStoredKeys } from './proofs.ts'
 
 export interface ReleasedFacts {
@@ -19,14 +19,13 @@ export interface ReleasedFacts {
 }
 
 /**
- * Lists the functions by which producers may have placed the state of a group, if no function of the decoded key is
- * recorded. Those that explain most of the first records come first, because little state can fit several.
+ * Lists the functions by which producers may have placed the state of a group. Those that explain most of the first
+ * records come first, because little state can fit several.
  */
 export async function releasedFunctions(client: Client, facts: ReleasedFacts): Promise<KeyFunction[]> {
   const { topology, group, sizes, limit, members } = facts
   const stores = group.steps.flatMap((step) => step.stores)
-  const isRecorded = members.some(({ before }) => before?.generation !== undefined && before.partitioner !== 'custom')
-  if (isRecorded || limit === 1 || stores.every((store) => !sizes.has(changelogTopic(topology.name, store)))) return []
+  if (limit === 1 || stores.every((store) => !sizes.has(changelogTopic(topology.name, store)))) return []
   const recorded = members.find(({ before }) => before !== undefined && before.partitioner !== 'custom')?.before
   // The changelogs have as many partitions as their sub-topology had tasks, which can be more than the state had.
   const counts = recorded ? [recorded.partitions] : Array.from({ length: limit }, (_, fewer) => limit - fewer)
@@ -34,11 +33,11 @@ export async function releasedFunctions(client: Client, facts: ReleasedFacts): P
   const records = await readFirstRecords(client, group, sizes)
   const ranked: { readonly candidate: KeyFunction; readonly fitting: number }[] = []
   for (const encoding of await findEncodings(client, facts, records)) {
-    const encoder = await unlessInvalid(() => KeyEncoder.load(source, encoding))
+    const encoder = await unlessInvalid(() => keyEncoder(source, encoding))
     for (const partitions of encoder ? counts : [])
       for (const partitioner of recorded ? [recorded.partitioner] : HASHES) {
         const candidate = { partitions, partitioner, ...encoding }
-        const tasks = partitions === counts[0] ? await findTasks(encoder as KeyEncoder, candidate, records) : []
+        const tasks = partitions === counts[0] ? await findTasks(source, candidate, records) : []
         ranked.push({ candidate, fitting: tasks.filter((task, at) => task === records[at]?.partition).length })
       }
   }

@@ -4,7 +4,7 @@ import type { SourceNode } from '../../graph/node.ts'
 import { hashingSink, type Placement } from '../../graph/placement.ts'
 import type { Topology } from '../../graph/topology.ts'
 import { type CommitMetadata, readCommitMetadata, withMetadata } from '../resume/offset-metadata.ts'
-import { canonicalEncoding } from './key-encoder.ts'
+import { canonicalEncoding } from '../partitions/key-encoder.ts'
 
 /** A placement as 0.4 stored it. */
 type Released = Omit<Partial<Placement>, 'partitioner'> & {
