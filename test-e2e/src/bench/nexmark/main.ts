@@ -9,12 +9,13 @@ import { WARM_SHARE } from '../../harness/cluster/proc.ts'
 import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { Application } from './application.ts'
 import { CLOSING, measure } from './measure.ts'
-import { kafkaStreams, MILLRACE_STREAMS, type System } from './systems.ts'
+import { baseline, kafkaStreams, MILLRACE_STREAMS, type System } from './systems.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 
-const USAGE = `npm run bench -- nexmark [--events 200000] [--queries q0,q5] [--rounds 3] [--warm-up 120] [--nodes 1]
+const USAGE = `npm run bench -- nexmark [--events 200000] [--queries q0,q5] [--rounds 3] [--warm-up 120] [--nodes 1] [--partitions 1] [--baseline CHECKOUT]
 
 Each query reads the events with one worker, exactly once. With Java and KAFKA_LIBS=<directory of Apache Kafka's jars> Kafka Streams does the same in turn.
+Millrace runs with its defaults, and with a declared partitioner. These differ only with several --partitions. --baseline adds the library of another checkout.
 Each system runs all queries in one process. A query is repeated until the JVM's compilers use at most 5% of the CPU time, or for --warm-up seconds.
 A round in which the compilers were still busy does not count.`
 const options = benchmark(USAGE, {
@@ -23,12 +24,20 @@ const options = benchmark(USAGE, {
   rounds: '3',
   'warm-up': '120',
   nodes: '1',
+  partitions: '1',
+  baseline: '',
 })
 const { say, whole } = options
 const STEP_MS = 1
 const BATCH = 10_000
 const MINUTE_MS = 60_000
 const DAY_MS = 24 * 60 * MINUTE_MS
+
+interface Written {
+  readonly value: NexmarkEvent
+  readonly key?: string
+  readonly partition?: number
+}
 
 /**
  * Returns events whose timestamp closes all earlier windows. The events pass through every step of a query, so they
@@ -43,14 +52,20 @@ function closingEvents(time: number): NexmarkEvent[] {
   ]
 }
 
-async function write(client: Client, events: readonly NexmarkEvent[]): Promise<void> {
+/** Spreads the events over several partitions. Bids of one price keep their order, which decides the ties of q7. */
+function withKey(value: NexmarkEvent): Written {
+  return { value, key: String(value.type === 'bid' ? value.price : value.id) }
+}
+
+async function write(client: Client, events: readonly Written[]): Promise<void> {
   await using producer = client.producer({ value: json<NexmarkEvent>() })
   for (let from = 0; from < events.length; from += BATCH)
-    await producer.sendAll(events.slice(from, from + BATCH).map((value) => ({ topic: 'events', value })))
+    await producer.sendAll(events.slice(from, from + BATCH).map((event) => ({ topic: 'events', ...event })))
 }
 
 async function run(): Promise<boolean> {
   const [count, rounds, nodes] = [whole('events', 1), whole('rounds', 1), whole('nodes', 1)]
+  const [partitions, checkout] = [whole('partitions', 1), options.values.baseline]
   const queries = options.some('queries', Object.keys(QUERIES))
   const add = options.details('nexmark', 'Events per CPU second')
   let isOk = true
@@ -67,12 +82,19 @@ async function run(): Promise<boolean> {
   await using cluster = await startCluster(nodes, settings)
   await using client = createClient({ bootstrap: cluster.bootstrap })
   const libs = process.env['KAFKA_LIBS'] ?? ''
-  const systems: System[] = [MILLRACE_STREAMS, ...(libs === '' ? [] : [kafkaStreams(libs, cluster.directory)])]
-  // Use one partition, so that both systems see the same event order and Kafka Streams treats no event as late.
-  await client.admin.createTopic({ name: 'events', partitions: 1 })
-  await write(client, events)
+  const systems: System[] = [...MILLRACE_STREAMS, ...(checkout === '' ? [] : [baseline(checkout)])]
+  // With several partitions, Kafka Streams would treat events as late.
+  if (libs !== '' && partitions === 1) systems.push(kafkaStreams(libs, cluster.directory))
+  await client.admin.createTopic({ name: 'events', partitions })
+  await write(
+    client,
+    events.map((value) => (partitions === 1 ? { value } : withKey(value))),
+  )
   let closingTime = events.at(-1)?.time ?? 0
-  const closeWindows = (): Promise<void> => write(client, closingEvents((closingTime += MINUTE_MS)))
+  const inEachPartition = (value: NexmarkEvent): Written[] =>
+    Array.from({ length: partitions }, (_, partition) => ({ value, partition }))
+  const closeWindows = (): Promise<void> =>
+    write(client, closingEvents((closingTime += MINUTE_MS)).flatMap(inEachPartition))
   await closeWindows()
   const applications = systems.map(
     (system) => new Application(system, join(cluster.directory, 'state'), cluster.bootstrap[0] ?? ''),
@@ -93,7 +115,7 @@ async function run(): Promise<boolean> {
           `round ${round} ${query} ${system}: ${Math.round(eventsPerCore)} per core${isRight ? '' : ', WRONG RESULTS'}`,
         )
         if (isRight && compilerShare <= WARM_SHARE) add(query, system, eventsPerCore)
-        isOk &&= isRight || system !== 'Millrace'
+        isOk &&= isRight || !system.startsWith('Millrace')
       }
   return isOk
 }

@@ -74,12 +74,12 @@ async function measurePass(
   application: Application,
   name: string,
 ): Promise<Omit<Measurement, 'query' | 'system' | 'isRight'>> {
-  const { latest } = await client.admin.offsets('events', 0)
+  const latest = (await client.admin.topicOffsets('events', 'latest')).reduce((sum: number, end) => sum + (end ?? 0), 0)
   const { pid } = application
   const read = (min: number): Promise<Sample> =>
     application.waitFor(`read ${min} events`, async () => {
       const offsets = await client.admin.groups.offsets(name)
-      const count = offsets.find(({ topic }) => topic === 'events')?.offset ?? 0
+      const count = offsets.reduce((sum, { topic, offset }) => sum + (topic === 'events' ? offset : 0), 0)
       if (count < min) return null
       return { count, timeMs: performance.now(), cpuMs: cpuMs(pid), compilerMs: compilerCpuMs(pid) }
     })
@@ -109,10 +109,12 @@ interface Sample {
 async function hasReadInternal(client: Client, application: string): Promise<true | null> {
   const topics = (await client.admin.listTopics()).map(({ name }) => name)
   const own = topics.filter((name) => name.startsWith(`${application}-`) && /-(repartition|topic)$/.test(name))
-  const partitions = own.map((topic) => ({ topic, partition: 0 }))
-  const ends = await client.admin.partitionOffsets(partitions, 'latest')
-  const offsets = new Map((await client.admin.groups.offsets(application)).map(({ topic, offset }) => [topic, offset]))
-  return own.every((topic, at) => (offsets.get(topic) ?? 0) + MARKERS >= (ends[at] ?? 0)) ? true : null
+  const ends = await Promise.all(own.map((topic) => client.admin.topicOffsets(topic, 'latest')))
+  const commits = await client.admin.groups.offsets(application)
+  const offsets = new Map(commits.map(({ topic, partition, offset }) => [`${topic} ${partition}`, offset]))
+  const isRead = (topic: string, at: number): boolean =>
+    (ends[at] ?? []).every((end, partition) => (offsets.get(`${topic} ${partition}`) ?? 0) + MARKERS >= (end ?? 0))
+  return own.every(isRead) ? true : null
 }
 
 async function isRight(deps: MeasureDeps, query: string): Promise<boolean> {

@@ -3,14 +3,25 @@ import { join } from 'node:path'
 
 /** A library whose speed is measured. */
 export interface System {
-  readonly name: 'Millrace' | 'Kafka Streams'
+  readonly name: 'Millrace' | 'Millrace declared' | 'Baseline' | 'Kafka Streams'
   /** The command that starts the query process, without its arguments. */
   readonly command: readonly [string, ...string[]]
 }
 
 const PROGRAM = join(import.meta.dirname, 'worker-program.ts')
 
-export const MILLRACE_STREAMS: System = { name: 'Millrace', command: [process.execPath, PROGRAM] }
+export const MILLRACE_STREAMS: readonly System[] = [
+  { name: 'Millrace', command: [process.execPath, PROGRAM] },
+  { name: 'Millrace declared', command: [process.execPath, PROGRAM, '--declared'] },
+]
+
+/** The library of another checkout of the repository, whose dependencies are installed. */
+export function baseline(checkout: string): System {
+  return {
+    name: 'Baseline',
+    command: [process.execPath, join(checkout, 'test-e2e/src/bench/nexmark/worker-program.ts')],
+  }
+}
 
 /** Compiles `Nexmark.java` into `directory`. `libs` is a directory with Kafka's jars. */
 export function kafkaStreams(libs: string, directory: string): System {

@@ -1,5 +1,5 @@
 import { json } from '@millrace/client'
-import { aggregator, type App, avg, count, max, type Stream } from '@millrace/streams'
+import { aggregator, type App, avg, count, max, type Partitioner, type Stream } from '@millrace/streams'
 import { type Auction, type Bid, LATEST_MS, LONGEST_AUCTION_MS, type NexmarkEvent, type Person } from './events.ts'
 
 // Queries of NEXMark. Each reads the topic "events" and writes to "out".
@@ -10,8 +10,16 @@ interface Events {
   readonly bids: Stream<string | null, Bid>
 }
 
-function eventsOf(app: App, at: 'arrival' | ((event: NexmarkEvent) => number) = (event) => event.time): Events {
-  const events = app.stream('events', { value: json<NexmarkEvent>(), at })
+interface InputOptions {
+  readonly partitioner?: Partitioner
+}
+
+function eventsOf(
+  app: App,
+  input: InputOptions = {},
+  at: 'arrival' | ((event: NexmarkEvent) => number) = (event) => event.time,
+): Events {
+  const events = app.stream('events', { value: json<NexmarkEvent>(), at, ...input })
   const { people, auctions, rest } = events.branch({
     people: (event) => event.type === 'person',
     auctions: (event) => event.type === 'auction',
@@ -41,26 +49,26 @@ const highest = aggregator<Bid, Bid | null>({
   add: (best, bid) => (best === null || bid.price > best.price ? bid : best),
 })
 
-export const QUERIES: Readonly<Record<string, (app: App) => void>> = {
+export const QUERIES: Readonly<Record<string, (app: App, input?: InputOptions) => void>> = {
   /** Forwards bids unchanged. */
-  q0: (app) => eventsOf(app).bids.to('out'),
+  q0: (app, input) => eventsOf(app, input).bids.to('out'),
 
   /** Converts bid prices to euros. */
-  q1: (app) =>
-    eventsOf(app)
+  q1: (app, input) =>
+    eventsOf(app, input)
       .bids.map((bid) => ({ ...bid, price: bid.price * 0.908 }))
       .to('out'),
 
   /** The bids for some auctions. */
-  q2: (app) =>
-    eventsOf(app)
+  q2: (app, input) =>
+    eventsOf(app, input)
       .bids.filter(({ auction }) => auction % 7 === 0)
       .map(({ auction, price }) => ({ auction, price }))
       .to('out'),
 
   /** The sellers in three given states who offer items of a given category. */
-  q3(app) {
-    const { people, auctions } = eventsOf(app)
+  q3(app, input) {
+    const { people, auctions } = eventsOf(app, input)
     const sellers = people.filter(({ state }) => ['OR', 'ID', 'CA'].includes(state)).keyBy(({ id }) => id, { key })
     auctions
       .filter(({ category }) => category === 10)
@@ -75,8 +83,8 @@ export const QUERIES: Readonly<Record<string, (app: App) => void>> = {
   },
 
   /** The average of the highest bids of each category. */
-  q4(app) {
-    const { auctions, bids } = eventsOf(app)
+  q4(app, input) {
+    const { auctions, bids } = eventsOf(app, input)
     auctions
       .keyBy(({ id }) => id, { key })
       .join(
@@ -93,8 +101,8 @@ export const QUERIES: Readonly<Record<string, (app: App) => void>> = {
   },
 
   /** The auctions with the most bids in the last ten seconds, every two seconds. */
-  q5: (app) =>
-    eventsOf(app)
+  q5: (app, input) =>
+    eventsOf(app, input)
       .bids.keyBy(({ auction }) => auction, { key })
       .window({ hopping: '10s', every: '2s', late })
       .aggregate('bids-per-auction', { n: count() }, { emit: 'onClose' })
@@ -105,8 +113,8 @@ export const QUERIES: Readonly<Record<string, (app: App) => void>> = {
       .to('out'),
 
   /** The highest bid of every ten seconds. */
-  q7: (app) =>
-    eventsOf(app)
+  q7: (app, input) =>
+    eventsOf(app, input)
       .bids.keyBy(() => 'all')
       .window({ tumbling: '10s', late })
       .aggregate('highest', { highest }, { emit: 'onClose' })
@@ -114,8 +122,8 @@ export const QUERIES: Readonly<Record<string, (app: App) => void>> = {
       .to('out'),
 
   /** The people who opened an auction in the same ten-second window in which they registered. */
-  q8(app) {
-    const { people, auctions } = eventsOf(app)
+  q8(app, input) {
+    const { people, auctions } = eventsOf(app, input)
     const windowOf = (time: number): number => Math.floor(time / 10_000)
     people
       .keyBy(({ id }) => id, { key })
@@ -133,16 +141,16 @@ export const QUERIES: Readonly<Record<string, (app: App) => void>> = {
   },
 
   /** The number of bids in each bidder's sessions, with a gap of one second. */
-  q11: (app) =>
-    eventsOf(app)
+  q11: (app, input) =>
+    eventsOf(app, input)
       .bids.keyBy(({ bidder }) => bidder, { key })
       .window({ session: '1s', late })
       .aggregate('sessions', { n: count() }, { emit: 'onClose' })
       .to('out'),
 
   /** The number of bids per bidder in ten-second windows of processing time. */
-  q12: (app) =>
-    eventsOf(app, 'arrival')
+  q12: (app, input) =>
+    eventsOf(app, input, 'arrival')
       .bids.keyBy(({ bidder }) => bidder, { key })
       .window({ tumbling: '10s' })
       .aggregate('arrivals', { n: count() }, { emit: 'onClose' })
