@@ -17,7 +17,7 @@ export const FOLLOWED_ELSEWHERE: Readonly<Record<string, string>> = {
   'To keep it by key': 'keeps state per partition for a custom partitioner, and advises a way to grow',
   'Give a new step its stream': 'adds a step by registry keys %s to tasks that divide them by their bytes',
   'Stop all workers, and then start this version.': 'adds a step by registry keys %s to tasks that divide them',
-  'Or pause the producers': 'refuses to divide an input anew until its tasks are at the same offsets',
+  'Or pause the producers': 'declares %s only once the tasks are at the same offsets',
   'For a join of two tables': 'a join of tables that has missed rows is refused, and is complete under a new name',
   'Give it X partitions': 'counts again after its input was recreated with fewer partitions',
   'Give it one with keyBy': 'a record without a key passes a keyed step with keyBy or filter before it',
