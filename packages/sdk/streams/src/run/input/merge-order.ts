@@ -29,12 +29,10 @@ interface Entry {
 }
 
 interface Queue {
-  first?: Entry | undefined
-  last?: Entry | undefined
+  first: Entry | undefined
+  last: Entry | undefined
   /** How much of the partition was added. */
   position: number
-  /** The highest timestamp of the last batch. */
-  reached: number
 }
 
 export function sizeOf(records: readonly ConsumedRecord[]): number {
@@ -56,7 +54,7 @@ export class MergeOrder {
 
   constructor({ nodes }: Pick<Topology, 'nodes'>, topic: string, partitions: number) {
     this.source = nodes.find((node) => node.kind === 'source' && node.topic === topic) as SourceNode
-    this.queues = Array.from({ length: partitions }, () => ({ position: 0, reached: 0 }))
+    this.queues = Array.from({ length: partitions }, () => ({ first: undefined, last: undefined, position: 0 }))
     this.lookaheadBytes = Math.min(LOOKAHEAD_BYTES.partition, LOOKAHEAD_BYTES.topic / partitions)
   }
 
@@ -93,7 +91,6 @@ export class MergeOrder {
       queue.last = entry
       if (!isForeign(record)) this.ownCount++
       queue.position += bytes / records.length
-      if (at === 0 || record.timestamp > queue.reached) queue.reached = record.timestamp
     }
   }
 
@@ -116,12 +113,11 @@ export class MergeOrder {
     let best: ConsumedRecord | undefined
     let bestTime = Infinity
     let isBestFree = false
-    for (const { first: entry, reached } of this.queues) {
+    for (const { first: entry } of this.queues) {
       if (entry === undefined) continue
       const { record, rivals } = entry
-      // A timestamp from a fast clock must not hold back the unfetched rest of its partition, whose keys are unknown.
-      const own = reached < record.timestamp && this.isFull(record.partition) ? reached : record.timestamp
-      const time = isForeign(record) || record.timestamp > now + MAX_AHEAD_MS ? -Infinity : own
+      // A timestamp far in the future would block the rest of its partition.
+      const time = isForeign(record) || record.timestamp > now + MAX_AHEAD_MS ? -Infinity : record.timestamp
       const isFree = rivals.length === 1 || !rivals.some((rival) => precedes(rival.record, record))
       if (isFree === isBestFree ? time >= bestTime : isBestFree) continue
       best = record

@@ -50,35 +50,3 @@ it('follows the partitions if the timestamps of keys contradict them', () => {
     ]),
   ).toEqual([2, 3, 0, 1])
 })
-
-it.each([600_000, -600_000])('a clock that is wrong by %i ms reorders no key beyond the lookahead', (skewMs) => {
-  const app = streams('app')
-  app.stream('events')
-  const order = new MergeOrder(app.topology(), 'events', 2)
-  // Each key is written to both partitions, and every tenth batch of the second begins with the wrong clock.
-  const logs = [0, 1].map((partition) =>
-    Array.from({ length: 50 }, (_, at): ConsumedRecord[] => {
-      const timestamp = 1_000_000 + 2 * at + ((at + partition) % 2)
-      const record = { topic: 'events', partition, offset: at, value: null, headers: [] }
-      const wrong = partition === 1 && at % 10 === 0 ? [{ ...record, key: null, timestamp: timestamp + skewMs }] : []
-      return [...wrong, { ...record, key: Buffer.from(`${at}`), timestamp }]
-    }),
-  )
-  const last = new Map<string, number>()
-  for (;;) {
-    for (const [partition, log] of logs.entries())
-      for (let batch; !order.isFull(partition) && (batch = log.shift());)
-        order.add(
-          batch,
-          batch.map(({ key }) => key),
-          400_000,
-        )
-    const record = order.first(2_000_000)
-    if (record === undefined) break
-    order.shift(record.partition)
-    if (record.key === null) continue
-    expect(record.timestamp).toBeGreaterThan(last.get(String(record.key)) ?? 0)
-    last.set(String(record.key), record.timestamp)
-  }
-  expect(last.size).toBe(50)
-})
