@@ -8,7 +8,7 @@ import type { Topology } from '../../graph/topology.ts'
 import { MAX_AHEAD_MS } from '../../task/event-time.ts'
 import { latin1 } from '../../task/keys.ts'
 import { isForeign } from '../../task/merged-watermark.ts'
-import { canonicalEncoding, KeyEncoder } from '../partitions/key-encoder.ts'
+import { canonicalEncoding, encodeKeys } from '../partitions/key-encoder.ts'
 
 /** How far the merge looks ahead in one partition, and in all of them together. */
 const LOOKAHEAD_BYTES = { partition: 1 << 20, topic: 32 << 20 }
@@ -51,7 +51,6 @@ export class MergeOrder {
   private readonly lookaheadBytes: number
   private readonly keys = new Map<string, Entry[]>()
   private ownCount = 0
-  private encoder: KeyEncoder | undefined
 
   constructor({ nodes }: Pick<Topology, 'nodes'>, topic: string, partitions: number) {
     this.source = nodes.find((node) => node.kind === 'source' && node.topic === topic) as SourceNode
@@ -60,9 +59,8 @@ export class MergeOrder {
   }
 
   /** Resolves with the bytes in which equal keys are equal, for `add`. */
-  async keysOf(records: readonly ConsumedRecord[]): Promise<(Uint8Array | null)[]> {
-    this.encoder ??= await KeyEncoder.load(this.source, canonicalEncoding(this.source.key))
-    return this.encoder.ofRecords(records)
+  keysOf(records: readonly ConsumedRecord[]): Promise<(Uint8Array | null)[]> {
+    return encodeKeys(this.source, canonicalEncoding(this.source.key), records)
   }
 
   /** Appends a batch of one partition, for which `bytes` were fetched. */
