@@ -133,8 +133,8 @@ function addComparisons(add: AddFunction, onWarning: OnWarning): void {
   // Equal values share a join key, but so do some unequal values, such as "007" and "7".
   add(FUNCTIONS.joinKey, (value) => (typeof value === 'object' ? value : (keyBesideNumber(value) ?? `t${value}`)))
   const spellings = new Spellings()
-  add(FUNCTIONS.firstSpelling, (column, value) => spellings.first(column, value, value))
-  add(FUNCTIONS.firstSpelling, (column, value, form) => spellings.first(column, value, form))
+  add(FUNCTIONS.firstSpelling, (column, value) => spellings.first(column, value))
+  add(FUNCTIONS.firstSpelling, (column, value, form) => spellings.firstForm(column, value, form))
   add(FUNCTIONS.text, (value) => (typeof value === 'number' ? decimalText(value) : value))
   add(FUNCTIONS.fieldNumber, (json) => heldNumber(String(json)))
   add(FUNCTIONS.quoteLongNumbers, (json, depth) =>

@@ -169,11 +169,28 @@ describe('a query', () => {
 
   it.each([
     "select e.value as v from lists, json_each(lists.value, '$.list') e",
-    "select distinct v from (select e.value as v from lists, json_each(lists.value->'list') e limit 9)",
+    "select v from (select e.value as v from lists, json_each(lists.value->'list') e limit 9)",
     "select coalesce(e.value, l.value->>'none') as v from lists l, json_each(l.value->'list') e order by e.key",
   ])('tells the lists and objects in a list from text that looks like them: %s', async (sql) => {
     const result = await query(sql)
     expect(jsonRows(result, result.rows)).toBe('{"v":"[1]"}\n{"v":[1]}\n{"v":1}\n{"v":{"a":"{}"}}\n{"v":"{}"}\n')
+  })
+
+  it.each([
+    ["select value->'list' from lists except select value->>'list' from lists", 0],
+    ["select value->'list' from lists union select value->>'list' from lists", 1],
+    [`select e.value from json_each('[{"url":"/"}]') e intersect select value from "shop.page-views"`, 1],
+    ["select distinct e.value from lists, json_each(lists.value->'list') e", 4],
+  ])('treats JSON and the same text as one value: %s', async (sql, count) => {
+    expect(await rows(sql)).toHaveLength(count)
+    expect(await rows(`select count(*) from (${sql})`)).toEqual([[count]])
+  })
+
+  it('gives a distinct value the JSON type of its first spelling', async () => {
+    const result = await query(
+      "select distinct v from (select e.value as v from lists, json_each(lists.value->'list') e limit 9)",
+    )
+    expect(jsonRows(result, result.rows)).toBe('{"v":"[1]"}\n{"v":1}\n{"v":{"a":"{}"}}\n{"v":"{}"}\n')
   })
 
   it('with a range leaves out old records that arrived late', async () => {
