@@ -3,7 +3,7 @@ import { AuthorizationError, type Client } from '@millrace/client'
 import { parseTime } from '../comparing/times.ts'
 import type { Engine } from '../engine/engine.ts'
 import type { Uses } from '../engine/messages.ts'
-import { countOffsets, type OffsetRange, resolveRanges } from '../reading/ranges.ts'
+import { type OffsetRange, resolveRanges } from '../reading/ranges.ts'
 import type { QueryBounds } from './bounds.ts'
 import { latestStart, type Pushdown, planPushdown } from './pushdown.ts'
 
@@ -166,9 +166,14 @@ async function planTopic(client: Client, topic: string, { bounds, pushdown, from
     isFromStart: bounds.from !== undefined,
     oldestMs,
     isPartial:
-      countOffsets(given) < countOffsets(all) ||
+      all.some((whole, at) => leavesOut(given[at] as OffsetRange, whole)) ||
       known.some((partition) => bounds.partitions?.includes(partition) === false),
   }
+}
+
+/** Whether `range` lacks offsets of `whole`. Sizes do not show that, because records arrive between two lookups. */
+function leavesOut(range: OffsetRange, whole: OffsetRange): boolean {
+  return whole.end > whole.start && (range.start > whole.start || range.end < whole.end)
 }
 
 /**

@@ -1,5 +1,5 @@
 import { createTestCluster, type TestCluster, type TestTopic } from '@millrace/testing'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { jsonRows, type QueryOptions, type QueryResult, RecordDecoder, runQuery } from '../../src/index.ts'
 
 const TIME = Date.UTC(2026, 0, 31, 12)
@@ -70,6 +70,7 @@ const TOPICS: Readonly<Record<string, TestTopic>> = {
   'schema-keys': { records: [{ key: Buffer.from([0, 0, 0, 0, 9, 6, ...Buffer.from('c-1')]), value: '{}' }] },
   lists: { records: [{ value: { list: ['[1]', [1], true, { a: '{}' }, '{}'] } }] },
   empty: {},
+  busy: { partitions: 1 },
 }
 
 let cluster: TestCluster
@@ -210,6 +211,21 @@ describe('a query', () => {
     ['select key from late except select key from orders', { to: { offset: 3 } }],
   ])('fails if a range leaves out records that it may have to match: %s, %j', async (sql, range) => {
     await expect(query(sql, range)).rejects.toThrow(/^The range leaves out records of (?:late|orders)/)
+  })
+
+  it('fails for such a range also if more records arrive meanwhile than it leaves out', async () => {
+    const { admin } = cluster.client
+    await using producer = cluster.client.producer()
+    const partitionOffsets: typeof admin.partitionOffsets = async (partitions, position) => {
+      const isBusy = partitions[0]?.topic === 'busy' && position === 'last-stable'
+      if (isBusy) await producer.sendAll([1, 2, 3].map((id) => ({ topic: 'busy', value: String(id) })))
+      return lookUp(partitions, position)
+    }
+    const lookUp = admin.partitionOffsets.bind(admin)
+    using _spy = vi.spyOn(admin, 'partitionOffsets').mockImplementation(partitionOffsets)
+    const sql = 'select count(*) from busy join empty using (key)'
+    await expect(query(sql, { from: { offset: 1 } })).rejects.toThrow('The range leaves out records of busy')
+    expect(await rows(sql, { from: { offset: 0 } })).toEqual([[0]])
   })
 
   it('accepts a range that leaves out nothing, or where topics are only appended', async () => {
