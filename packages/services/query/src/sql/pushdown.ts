@@ -1,6 +1,7 @@
 import { OPERATORS } from '../comparing/comparison.ts'
 import { parseTime } from '../comparing/times.ts'
 import { type Column, COLUMNS } from '../engine/messages.ts'
+import { mergeTokens } from '../engine/rewriting/cursor.ts'
 import { type Token, tokenize } from '../tokens.ts'
 
 /** Predicate pushdown: restrictions derived from a statement, so that irrelevant data is not read or decoded. */
@@ -39,7 +40,7 @@ interface Condition {
  * the outermost `select` is analyzed, and only if the statement reads the topic nowhere else.
  */
 export function planPushdown(sql: string, topic: string): Pushdown {
-  const tokens = tokenize(sql)
+  const tokens = mergeTokens(tokenize(sql), sql)
   const conditions = extractConditions(tokens, topic.toLowerCase())
   const valuesOf = (column: string, operators: string): readonly (readonly Token[])[] =>
     conditions.flatMap((condition) =>

@@ -77,6 +77,12 @@ describe('conditions that make a query read less', () => {
     expect(planPushdown(sql, 't')).toMatchObject(NONE)
   })
 
+  it('a topic is found in each kind of quotation marks', () => {
+    const sql = (other: string): string => `select 1 from "a-b" x join ${other} y on 1 where x.key = 'a'`
+    for (const other of ['"a-b"', '`a-b`', '[a-b]']) expect(planPushdown(sql(other), 'a-b')).toMatchObject(NONE)
+    expect(planPushdown(sql('[a-c]'), 'a-b').key).toBe('a')
+  })
+
   it('only the columns that are named are read', () => {
     const columns = (sql: string) => [...planPushdown(sql, 't').columns]
     expect(columns('select count(*) from t')).toEqual([])

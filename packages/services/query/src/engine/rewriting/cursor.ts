@@ -72,7 +72,7 @@ export class Cursor {
 }
 
 /** Merges the pieces of `[a name]`, `x'00ff'`, `0x1f` and `1_000` into single tokens. */
-function mergeTokens(tokens: readonly Token[], source: string): readonly Token[] {
+export function mergeTokens(tokens: readonly Token[], source: string): readonly Token[] {
   const all: Token[] = []
   for (const token of tokens) {
     const last = all.at(-1)
