@@ -88,6 +88,8 @@ it.each([
   ["select distinct key from a union all select distinct value->>'id' from a", ['10', '9', 10, 9]],
   ["select sum(distinct v) from (select key as v from a union all select value->>'id' from a)", [19]],
   ['select key, * from a order by 5', ['9', '10']],
+  ['select x.* from (select key from a) x join a y on x.key = y.key order by key', ['9', '10']],
+  ['select x.* from (select key from a) x join a y on x.key != y.key order by y.key', ['10', '9']],
   ['select key, key from a union select 1, 11 order by 2', ['9', '10', 1]],
   ['select 11 as n union select key from a order by key', ['9', '10', 11]],
   ['with recursive c(x) as (select 11) select key from a union all select x from c order by 1', ['9', '10', 11]],

@@ -370,11 +370,15 @@ class StatementRewriter implements StatementContext, TableContext {
    */
   private orderKey(term: Term, query: Query): string {
     const named = query.last.find((item) => item?.isNamed === true && item.name === term.column)
-    // With `select *`, do not wrap a plain column in the sort key function. In a join, SQLite accepts the bare name in
-    // `order by`, but would find it ambiguous inside a function call.
+    const hasStar = query.last.includes(null)
     const isPlain = this.tables.readsOnlyTopics && PLAIN_COLUMNS.includes(term.column ?? '')
-    if (named === undefined && isPlain && query.last.includes(null)) return term.sql
-    return named === undefined || term.isQualified === true ? this.groupKey(term, query) : keyOfItem(term, named)
+    if (named === undefined && isPlain && hasStar) return term.sql
+    // In a join, SQLite accepts the bare name of a column of `*`, but would find it ambiguous inside a function call.
+    const outputs = hasStar ? query.outputs.at(-1) : []
+    const item = named ?? outputs?.find(({ name }) => name?.toLowerCase() === term.column)
+    return item === undefined || term.column === undefined || term.isQualified === true
+      ? this.groupKey(term, query)
+      : keyOfItem(term, item)
   }
 }
 
