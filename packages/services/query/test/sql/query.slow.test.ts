@@ -158,6 +158,9 @@ describe('a query', () => {
     'select 1 from (select max(value) as most from longs) where most > 9',
     'select 1 from longs where key in (1, 2, 3, 4, 5, 6, 7, 8, 10)',
     'select sum(value) from longs where offset = 1',
+    "select key from longs except select value->>'id' from orders",
+    "select count(*) from (select value->>'id' from orders intersect select key from longs)",
+    'select key from longs union values (10)',
   ])('does not take the hex of binary data for a decimal number: %s', async (sql) => {
     await expect(query(sql)).rejects.toThrow('A binary key or value is hex text')
   })
@@ -166,6 +169,11 @@ describe('a query', () => {
     const sql = `select o.value->>'id' from orders o join longs c on c.key = printf('%016x', o.value->>'id')
       where c.key = c.value and c.key like '%0' and c.key in (select key from longs)`
     expect(await rows(sql)).toEqual([[16]])
+    const sets = "select key, 1 from longs except select printf('%016x', 10), 1 union select null, 2 order by 2"
+    expect(await rows(sets)).toEqual([
+      ['0000000000000010', 1],
+      [null, 2],
+    ])
   })
 
   it.each([

@@ -34,8 +34,8 @@ export class Catalog {
   readonly sources = new Map<number, readonly Source[]>()
   /** The queries of each `with` clause, by lowercase name. */
   readonly commonTables = new Map<number, Readonly<Record<string, number>>>()
-  /** The queries with `union`, `intersect` or `except`, by where they begin. */
-  readonly sets = new Set<number>()
+  /** The queries with `union`, `intersect` or `except`, by where they begin, and which of their columns are binary. */
+  readonly sets = new Map<number, readonly boolean[]>()
   private readonly topics: readonly string[]
   private readonly hexParts: ReadonlyMap<string, ReadonlySet<string>>
   private checkedTopics: readonly string[] = []

@@ -88,6 +88,8 @@ interface Query {
   readonly outer: Scope
   hasValues: boolean
   isCompound: boolean
+  /** Whether it has a set operator other than `union all`. */
+  isSet: boolean
   isDistinct: boolean
   /** Whether the query's last `select` returns at most one row. */
   givesOneRow: boolean
@@ -159,6 +161,10 @@ class StatementRewriter implements StatementContext, TableContext {
         sql = this.cursor.accept('order', 'by') ? this.withOrderBy(sql, query) : `${sql} ${this.clause(query)}`
     })
     this.endSelect(query)
+    if (query.isSet) {
+      const areHex = combineOutputs(query.outputs).map(({ type }) => type.origin?.isHex === true)
+      this.catalog.sets.set(query.start, areHex)
+    }
     this.grouping = grouping
     this.scope = scope
     return sql
@@ -201,7 +207,7 @@ class StatementRewriter implements StatementContext, TableContext {
   }
 
   private newQuery(position: number | null = null): Query {
-    const flags = { hasValues: false, isCompound: false, isDistinct: false, givesOneRow: false }
+    const flags = { hasValues: false, isCompound: false, isSet: false, isDistinct: false, givesOneRow: false }
     return { last: [], outputs: [], start: this.cursor.next.at, position, outer: this.scope, ...flags }
   }
 
@@ -240,7 +246,7 @@ class StatementRewriter implements StatementContext, TableContext {
     if (/^(?:union|intersect|except)$/.test(word)) {
       query.isCompound = true
       this.hasSetLookup ||= word !== 'union'
-      if (cursor.word(1) !== 'all') this.catalog.sets.add(query.start)
+      query.isSet ||= cursor.word(1) !== 'all'
     }
     if (!cursor.accept('(')) return cursor.take()
     const sql = this.clauses()
@@ -254,7 +260,7 @@ class StatementRewriter implements StatementContext, TableContext {
     const terms = row.parts ?? [row]
     query.outputs.push(terms.map((term, at) => ({ name: `column${at + 1}`, term })))
     if (!this.catalog.sets.has(query.start)) return row.sql
-    return `(${terms.map((term, at) => firstSpellingSql(term, query.start, at)).join(', ')})`
+    return `(${terms.map((term, at) => this.setColumn(term, query.start, at)).join(', ')})`
   }
 
   private select(query: Query): string {
@@ -280,9 +286,15 @@ class StatementRewriter implements StatementContext, TableContext {
     const columns =
       set === null || outputs.some(({ name }) => name === null)
         ? items.map(({ sql }) => sql)
-        : outputs.map(({ name, term }, at) => `${firstSpellingSql(term, set, at)} as ${quoteIdentifier(name ?? '')}`)
+        : outputs.map(({ name, term }, at) => `${this.setColumn(term, set, at)} as ${quoteIdentifier(name ?? '')}`)
     const extras = query.position === null ? [] : this.catalog.extraItems(query.position, terms, set)
     return `${start} ${[...columns, ...extras].join(', ')}`
+  }
+
+  /** Returns the SQL for column `at` of the `distinct` or set operator at `position`. */
+  private setColumn(term: Term, position: number, at: number): string {
+    const meetsHex = this.catalog.sets.get(position)?.[at] === true
+    return firstSpellingSql(meetsHex ? { ...term, sql: `${FUNCTIONS.besideHex}(${term.sql})` } : term, position, at)
   }
 
   /** Reads a select item. An item without an alias is named after its original text, not the rewritten SQL. */
