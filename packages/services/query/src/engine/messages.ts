@@ -56,12 +56,18 @@ export interface Findings {
   readonly hexParts: ReadonlyMap<string, ReadonlySet<RecordPart>>
 }
 
+/** A column of some topics. If the topics are not known, the list is empty. */
+export interface TopicColumn {
+  readonly column: Column
+  readonly topics: readonly string[]
+}
+
 /** How a statement uses records. */
 export interface Uses {
-  /** The record parts in which the statement looks up fields. */
-  readonly fieldsOf: ReadonlySet<RecordPart>
-  /** The record parts that it names. A `*` does not count, because it also shows the column `error`. */
-  readonly named: readonly RecordPart[]
+  /** The columns in which the statement looks up fields. */
+  readonly fieldsOf: readonly TopicColumn[]
+  /** The columns that it names. A `*` does not count, because it also shows the column `error`. */
+  readonly named: readonly TopicColumn[]
   /** The topics whose undecodable records it deals with itself, by reading `error` or applying `json_valid`. */
   readonly checkedTopics: readonly string[]
   /** Whether it matches the rows of one table with those of another: in a join, a subquery, `intersect` or `except`. */

@@ -4,7 +4,7 @@ import { hasFields, shownNamesOf } from '@millrace/registry/internal'
 import { comparison } from '../comparing/comparison.ts'
 import { sqlTime } from '../comparing/times.ts'
 import type { RecordDecoder, RecordPart } from '../decoding/record-decoder.ts'
-import type { TopicRow, Uses } from '../engine/messages.ts'
+import type { TopicColumn, TopicRow } from '../engine/messages.ts'
 import { UndecodableError } from '../errors.ts'
 import { Gaps } from '../notes.ts'
 import { headerText, RecordView } from '../record-view.ts'
@@ -12,6 +12,7 @@ import type { QueryPlan, TopicPlan } from './plan.ts'
 import type { FieldPredicate, Pushdown } from './pushdown.ts'
 
 const isEqual = comparison('=')
+const PARTS = ['key', 'value'] as const
 
 /** The `Findings` that the writers of a query fill. */
 export class LoadFindings {
@@ -25,9 +26,11 @@ export class RowWriter {
   readonly gaps = new Gaps()
   private readonly decoder: RecordDecoder
   private readonly pushdown: Pushdown
-  private readonly uses: Uses
   private readonly parts: readonly RecordPart[]
+  private readonly neededParts: readonly RecordPart[]
+  private readonly partsWithFields: readonly RecordPart[]
   private readonly names: Map<string, Set<string>>
+  private readonly needsNames: boolean
   private readonly hexParts = new Set<RecordPart>()
   /** The message types whose field names have been added to `names`. */
   private readonly named = new WeakSet<object>()
@@ -40,9 +43,11 @@ export class RowWriter {
     const { columns } = pushdown
     this.decoder = decoder
     this.pushdown = pushdown
-    this.uses = uses
+    this.neededParts = partsOf(topic, uses.named)
+    this.partsWithFields = partsOf(topic, uses.fieldsOf)
+    this.needsNames = uses.fieldsOf.length > 0
     this.skipUndecodable = skipUndecodable || uses.checkedTopics.includes(topic)
-    this.parts = (['key', 'value'] as const).filter((part) => columns.has(part) || columns.has('error'))
+    this.parts = PARTS.filter((part) => columns.has(part) || columns.has('error'))
   }
 
   /** The fields of values that the statement can use, also under their Protobuf JSON names; null for all. */
@@ -67,7 +72,7 @@ export class RowWriter {
   }
 
   private checkDecoded(view: RecordView): void {
-    for (const part of this.uses.named) {
+    for (const part of this.neededParts) {
       const reason = view.errorOf(part)
       if (reason === null) continue
       const { topic, partition, offset } = view.record
@@ -97,8 +102,8 @@ export class RowWriter {
     if (view.read(part).form === 'bytes') this.hexParts.add(part)
     // Call `fields` only for its side effect: if the key or value has no fields, the view records that for the result's
     // notes.
-    if (this.uses.fieldsOf.has(part)) view.fields(part)
-    if (this.uses.fieldsOf.size > 0 && view.read(part).form === 'schema') this.addNames(view.read(part).value)
+    if (this.partsWithFields.includes(part)) view.fields(part)
+    if (this.needsNames && view.read(part).form === 'schema') this.addNames(view.read(part).value)
     return text
   }
 
@@ -114,6 +119,11 @@ export class RowWriter {
       for (const [declared, shown] of own) this.names.set(declared, (this.names.get(declared) ?? new Set()).add(shown))
     }
   }
+}
+
+function partsOf(topic: string, columns: readonly TopicColumn[]): readonly RecordPart[] {
+  const own = columns.filter(({ topics }) => topics.length === 0 || topics.includes(topic))
+  return PARTS.filter((part) => own.some(({ column }) => column === part))
 }
 
 /**

@@ -143,6 +143,17 @@ describe('a query', () => {
     expect(await rows('select value from "schema-keys"')).toEqual([['{}']])
   })
 
+  it('needs a key or value only of the topic in which it uses it', async () => {
+    expect(await rows(`select o.key from orders o join "schema-keys" s on s.offset = o.value->>'id'`)).toEqual([
+      ['c-0'],
+    ])
+    const sql = `select m.value from mixed m join orders o on o.value->>'id' = m.offset where m.offset = 1`
+    expect(await query(sql)).toMatchObject({ rows: [['tea']], notes: [] })
+    await expect(query('select key from (select * from orders union all select * from "schema-keys")')).rejects.toThrow(
+      'The key at topic schema-keys',
+    )
+  })
+
   it('skips the undecodable records only of the topic that it checks', async () => {
     const sql = "select sum(b.value->>'total') from orders o join broken b on b.value->>'total' = o.value->>'id' where"
     await expect(query(`${sql} o.error is null`)).rejects.toThrow('is not JSON')

@@ -2,12 +2,10 @@
 // users expect. Only the records show which of the two a field is, so JSON that meets another type is checked while the
 // statement runs. So is a value that meets binary data, whose hex text such as 0010 would pass for a decimal number.
 import { FUNCTIONS } from '../functions.ts'
-import type { Column } from '../messages.ts'
+import type { TopicColumn } from '../messages.ts'
 
 /** The column of one or more topics that a value comes from unchanged. */
-export interface Origin {
-  readonly column: Column
-  readonly topics: readonly string[]
+export interface Origin extends TopicColumn {
   /** Whether some of its values are binary. */
   readonly isHex: boolean
   /** Whether the statement deals with the undecodable records of these topics itself. */

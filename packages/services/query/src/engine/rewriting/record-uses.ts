@@ -1,14 +1,12 @@
-import type { Column, Uses } from '../messages.ts'
+import type { Column, TopicColumn, Uses } from '../messages.ts'
 import type { Origin } from './json-operands.ts'
 import type { Term } from './terms.ts'
-
-const PARTS = ['key', 'value'] as const
 
 /** Collects how a statement uses the columns of topics, under whatever names they have there. */
 export class RecordUses {
   private readonly read: Origin[] = []
   private readonly validated: Origin[] = []
-  private readonly withFields = new Set<Column>()
+  private readonly withFields: TopicColumn[] = []
 
   get uses(): Omit<Uses, 'matchesTables'> {
     const { read, validated } = this
@@ -16,8 +14,8 @@ export class RecordUses {
       new Set(all.flatMap(({ column, topics }) => (column === wanted ? topics : [])))
     const withValidKeys = topicsOf(validated, 'key').difference(topicsOf(read, 'value'))
     return {
-      fieldsOf: new Set(PARTS.filter((part) => this.withFields.has(part))),
-      named: PARTS.filter((part) => read.some(({ column }) => column === part)),
+      fieldsOf: this.withFields,
+      named: read,
       checkedTopics: [...topicsOf(read, 'error').union(topicsOf(validated, 'value')).union(withValidKeys)],
     }
   }
@@ -28,7 +26,7 @@ export class RecordUses {
 
   /** Records a lookup of fields. JSON that an expression computes may come from the value. */
   addFields({ origin, literal, isJson }: Term): void {
-    if (literal === undefined && isJson !== true) this.withFields.add(origin?.column ?? 'value')
+    if (literal === undefined && isJson !== true) this.withFields.push(origin ?? { column: 'value', topics: [] })
   }
 
   /** Records an argument of `json_valid`. */
