@@ -40,8 +40,8 @@ export function hexKey(text: string): string | null {
 }
 
 /**
- * Converts numeric text to a 64-bit integer or a double, if that loses no digits. Otherwise returns the text unchanged,
- * so that it can still be compared at full precision.
+ * Converts numeric text to a 64-bit integer or a double, if that loses no digits. Otherwise returns it as text, so that
+ * it can still be compared at full precision.
  */
 export function heldNumber(text: string): number | bigint | string {
   const number = Number(text)
@@ -51,5 +51,11 @@ export function heldNumber(text: string): number | bigint | string {
   }
   if (text.length <= 15 && !/e/i.test(text)) return number
   const key = numberKey(text)
-  return key === null || key === numberKey(number) ? number : text
+  if (key !== null) return key === numberKey(number) ? number : text
+  // `NUMBER` excludes the spellings .5, 5. and 5e3, which SQL or JSON allow.
+  const respelled = text
+    .replace(/(?<!\d)\./, '0.')
+    .replace(/\.(?!\d)/, '')
+    .replace(/e(?=\d)/, 'e+')
+  return numberKey(respelled) === null ? number : heldNumber(respelled)
 }

@@ -14,6 +14,7 @@ export function quoteLongNumbers(json: string, depth: number | null): string {
     if (token === '[' || token === '{') open++
     if (token === ']' || token === '}') open--
     const isElement = /^[-\d]/.test(token) && open <= (depth ?? open)
-    return isElement && typeof heldNumber(token) === 'string' ? `"${token}"` : token
+    const held = isElement ? heldNumber(token) : null
+    return typeof held === 'string' ? `"${held}"` : token
   })
 }

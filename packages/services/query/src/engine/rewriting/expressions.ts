@@ -384,8 +384,9 @@ function literalTerm(sql: string): Term {
 }
 
 function numberTerm(sql: string): Term {
-  if (typeof heldNumber(sql) === 'string') return { ...literalTerm(`'${sql}'`), isDecimal: true, format: 'number' }
-  return { ...literalTerm(sql), isDecimal: sql.includes('.') }
+  const held = heldNumber(sql.replaceAll('_', ''))
+  if (typeof held === 'string') return { ...literalTerm(`'${held}'`), isDecimal: true, format: 'number' }
+  return { ...literalTerm(typeof held === 'bigint' ? String(held) : sql), isDecimal: sql.includes('.') }
 }
 
 function arithmeticTerm(a: Term, operator: ArithmeticOperator, b: Term): Term {
