@@ -197,7 +197,9 @@ export class SchemaDecoder {
       const isBinary = answer.isUnknown
         ? mayBeBinary
         : isBinaryKey && (this.format === null || answer.denial !== undefined)
-      return isBinary ? null : { schema: key, type, error: answer.missing }
+      if (isBinary) return null
+      const isGuess = mayBeBinary && this.format === null
+      return { schema: key, type, error: isGuess ? doubt(key, this.withoutSchema) : answer.missing }
     }
     if (isBinaryKey && answer.isOnlyForValues) return null
     try {
@@ -205,8 +207,8 @@ export class SchemaDecoder {
       return { schema: key, type: answer.type, value, error: null }
     } catch (error) {
       if (isBinaryKey) return null
-      const doubt = `it begins like data of schema ${key}, but does not fit it. If it is plain binary data, read it as hex`
-      return { schema: key, type: answer.type, error: mayBeBinary ? doubt : (error as Error).message }
+      const reason = mayBeBinary ? doubt(key, 'does not fit it') : (error as Error).message
+      return { schema: key, type: answer.type, error: reason }
     }
   }
 
@@ -226,6 +228,11 @@ export class SchemaDecoder {
   private formatContext({ topic, headers }: ConsumedRecord): FormatContext {
     return { topic, part: this.options.part, headers }
   }
+}
+
+/** Returns the error for a value that may only appear to have a schema ID. */
+function doubt(schema: SchemaKey, problem: string): string {
+  return `it begins like data of schema ${schema}, but ${problem}. If it is plain binary data, read it as hex`
 }
 
 /** Returns the subject from which the registry determines the context of a schema ID. */

@@ -50,6 +50,14 @@ it('reads all values in the way that was chosen, and says which do not fit', () 
   expect(decode(null, 'json')).toBeNull()
 })
 
+it('does not claim a schema for a value that may be a binary number', () => {
+  const errorOf = (hex: string) => new RecordDecoder().decode(record(Buffer.from(hex, 'hex')), 'value')?.error
+  expect(errorOf('0000000009000001')).toBe(
+    'it begins like data of schema 9, but no schema registry is configured. If it is plain binary data, read it as hex',
+  )
+  expect(errorOf('000000000902')).toBe('it was written with schema 9, and no schema registry is configured')
+})
+
 it('does not ask the registry for each record of binary data', async () => {
   let requests = 0
   const registry = createServer((_request, response) => {
