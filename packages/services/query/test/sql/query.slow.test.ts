@@ -1,5 +1,5 @@
 import { createTestCluster, type TestCluster, type TestTopic } from '@millrace/testing'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { jsonRows, type QueryOptions, type QueryResult, RecordDecoder, runQuery } from '../../src/index.ts'
 
 const TIME = Date.UTC(2026, 0, 31, 12)
@@ -70,6 +70,7 @@ const TOPICS: Readonly<Record<string, TestTopic>> = {
   'schema-keys': { records: [{ key: Buffer.from([0, 0, 0, 0, 9, 6, ...Buffer.from('c-1')]), value: '{}' }] },
   lists: { records: [{ value: { list: ['[1]', [1], true, { a: '{}' }, '{}'] } }] },
   empty: {},
+  busy: { partitions: 1 },
 }
 
 let cluster: TestCluster
@@ -142,6 +143,17 @@ describe('a query', () => {
     expect(await rows('select value from "schema-keys"')).toEqual([['{}']])
   })
 
+  it('needs a key or value only of the topic in which it uses it', async () => {
+    expect(await rows(`select o.key from orders o join "schema-keys" s on s.offset = o.value->>'id'`)).toEqual([
+      ['c-0'],
+    ])
+    const sql = `select m.value from mixed m join orders o on o.value->>'id' = m.offset where m.offset = 1`
+    expect(await query(sql)).toMatchObject({ rows: [['tea']], notes: [] })
+    await expect(query('select key from (select * from orders union all select * from "schema-keys")')).rejects.toThrow(
+      'The key at topic schema-keys',
+    )
+  })
+
   it('skips the undecodable records only of the topic that it checks', async () => {
     const sql = "select sum(b.value->>'total') from orders o join broken b on b.value->>'total' = o.value->>'id' where"
     await expect(query(`${sql} o.error is null`)).rejects.toThrow('is not JSON')
@@ -157,6 +169,9 @@ describe('a query', () => {
     'select 1 from (select max(value) as most from longs) where most > 9',
     'select 1 from longs where key in (1, 2, 3, 4, 5, 6, 7, 8, 10)',
     'select sum(value) from longs where offset = 1',
+    "select key from longs except select value->>'id' from orders",
+    "select count(*) from (select value->>'id' from orders intersect select key from longs)",
+    'select key from longs union values (10)',
   ])('does not take the hex of binary data for a decimal number: %s', async (sql) => {
     await expect(query(sql)).rejects.toThrow('A binary key or value is hex text')
   })
@@ -165,15 +180,37 @@ describe('a query', () => {
     const sql = `select o.value->>'id' from orders o join longs c on c.key = printf('%016x', o.value->>'id')
       where c.key = c.value and c.key like '%0' and c.key in (select key from longs)`
     expect(await rows(sql)).toEqual([[16]])
+    const sets = "select key, 1 from longs except select printf('%016x', 10), 1 union select null, 2 order by 2"
+    expect(await rows(sets)).toEqual([
+      ['0000000000000010', 1],
+      [null, 2],
+    ])
   })
 
   it.each([
     "select e.value as v from lists, json_each(lists.value, '$.list') e",
-    "select distinct v from (select e.value as v from lists, json_each(lists.value->'list') e limit 9)",
+    "select v from (select e.value as v from lists, json_each(lists.value->'list') e limit 9)",
     "select coalesce(e.value, l.value->>'none') as v from lists l, json_each(l.value->'list') e order by e.key",
   ])('tells the lists and objects in a list from text that looks like them: %s', async (sql) => {
     const result = await query(sql)
     expect(jsonRows(result, result.rows)).toBe('{"v":"[1]"}\n{"v":[1]}\n{"v":1}\n{"v":{"a":"{}"}}\n{"v":"{}"}\n')
+  })
+
+  it.each([
+    ["select value->'list' from lists except select value->>'list' from lists", 0],
+    ["select value->'list' from lists union select value->>'list' from lists", 1],
+    [`select e.value from json_each('[{"url":"/"}]') e intersect select value from "shop.page-views"`, 1],
+    ["select distinct e.value from lists, json_each(lists.value->'list') e", 4],
+  ])('treats JSON and the same text as one value: %s', async (sql, count) => {
+    expect(await rows(sql)).toHaveLength(count)
+    expect(await rows(`select count(*) from (${sql})`)).toEqual([[count]])
+  })
+
+  it('gives a distinct value the JSON type of its first spelling', async () => {
+    const result = await query(
+      "select distinct v from (select e.value as v from lists, json_each(lists.value->'list') e limit 9)",
+    )
+    expect(jsonRows(result, result.rows)).toBe('{"v":"[1]"}\n{"v":1}\n{"v":{"a":"{}"}}\n{"v":"{}"}\n')
   })
 
   it('with a range leaves out old records that arrived late', async () => {
@@ -193,6 +230,21 @@ describe('a query', () => {
     ['select key from late except select key from orders', { to: { offset: 3 } }],
   ])('fails if a range leaves out records that it may have to match: %s, %j', async (sql, range) => {
     await expect(query(sql, range)).rejects.toThrow(/^The range leaves out records of (?:late|orders)/)
+  })
+
+  it('fails for such a range also if more records arrive meanwhile than it leaves out', async () => {
+    const { admin } = cluster.client
+    await using producer = cluster.client.producer()
+    const partitionOffsets: typeof admin.partitionOffsets = async (partitions, position) => {
+      const isBusy = partitions[0]?.topic === 'busy' && position === 'last-stable'
+      if (isBusy) await producer.sendAll([1, 2, 3].map((id) => ({ topic: 'busy', value: String(id) })))
+      return lookUp(partitions, position)
+    }
+    const lookUp = admin.partitionOffsets.bind(admin)
+    using _spy = vi.spyOn(admin, 'partitionOffsets').mockImplementation(partitionOffsets)
+    const sql = 'select count(*) from busy join empty using (key)'
+    await expect(query(sql, { from: { offset: 1 } })).rejects.toThrow('The range leaves out records of busy')
+    expect(await rows(sql, { from: { offset: 0 } })).toEqual([[0]])
   })
 
   it('accepts a range that leaves out nothing, or where topics are only appended', async () => {
