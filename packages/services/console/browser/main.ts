@@ -43,7 +43,7 @@ addEventListener('input', ({ target }) => {
 addEventListener('popstate', () => void visit(location.href, 'keep'))
 document.addEventListener('shown', watchEnd)
 document.addEventListener('shown', () => refreshAgain())
-// A hidden tab is not refreshed, so what it shows may be hours old.
+// What a hidden tab shows may be hours old.
 document.addEventListener('visibilitychange', () => void refresh())
 addKeys()
 revealPanel()

@@ -5,13 +5,21 @@ import { visit } from './visit.ts'
  * overloading the server.
  */
 const PAUSE = 4
+/** The longest pause while a job runs. The console stops a job whose page has not been requested for 10 seconds. */
+const MAX_JOB_PAUSE_MS = 3_000
 
 let timer = 0
 
-/** Refreshes at the page's interval, while the page is visible and no change form is being filled in. */
+/** Schedules the next refresh, at the page's interval. */
 export function refreshAgain(tookMs = 0): void {
   clearTimeout(timer)
-  if (intervalMs() > 0) timer = setTimeout(() => void refresh(), Math.max(intervalMs(), PAUSE * tookMs))
+  const pauseMs = Math.min(PAUSE * tookMs, awaitsJob() ? MAX_JOB_PAUSE_MS : Infinity)
+  if (intervalMs() > 0) timer = setTimeout(() => void refresh(), Math.max(intervalMs(), pauseMs))
+}
+
+/** Whether the page shows a running job, such as a query. */
+function awaitsJob(): boolean {
+  return document.querySelector('main[data-job]') !== null
 }
 
 /** The page's refresh interval, or 0 if it must not be refreshed. */
@@ -19,9 +27,10 @@ function intervalMs(): number {
   return Number(document.getElementById('main')?.dataset['refresh'] ?? 0)
 }
 
+/** Refreshes the page, unless a change form is being filled in. A hidden page is refreshed only for its job. */
 export async function refresh(): Promise<void> {
   const begunMs = performance.now()
-  if (intervalMs() > 0 && !document.hidden && !isBusy()) await visit(location.href, 'refresh')
+  if (intervalMs() > 0 && (!document.hidden || awaitsJob()) && !isBusy()) await visit(location.href, 'refresh')
   refreshAgain(performance.now() - begunMs)
 }
 

@@ -38,7 +38,7 @@ export function frame({ view, menuItem, clusterName, snapshot, problem, user, no
         ${user !== null && html`<form class="user" method="post" action="/logout">${user} <button class="link">Log out</button></form>`}
       </div>
     </header>
-    <main id="main" data-refresh="${Number.isFinite(refreshMs) ? refreshMs : ''}">
+    <main id="main" data-refresh="${Number.isFinite(refreshMs) ? refreshMs : ''}" ${awaitsJob(view) && html`data-job`}>
       <p class="top"><span>${path}</span><span>${facts}</span></p>
       ${notice !== null && html`<p class="note done" role="status">${notice}</p>`}
       ${problem !== null && snapshot !== null && unreachable(problem, snapshot)}
@@ -46,6 +46,11 @@ export function frame({ view, menuItem, clusterName, snapshot, problem, user, no
     </main>
     ${SHORTCUTS}`
   return renderDocument(`${title} · ${name}`, body, assets)
+}
+
+/** Whether a page polls for a job. The browser then refreshes it in a hidden tab too, which keeps the job running. */
+function awaitsJob({ data, refreshMs }: PageView): boolean {
+  return refreshMs !== undefined && 'isRunning' in data && data.isRunning === true
 }
 
 function renderAge(snapshot: ClusterSnapshot | null): Markup | string {

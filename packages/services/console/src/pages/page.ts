@@ -54,7 +54,10 @@ export interface PageView {
   /** The text at the end of the breadcrumb line. Default: the age of the snapshot. */
   readonly facts?: Markup | string
   readonly main: Markup
-  /** The page's content as data, for clients that send `Accept: application/json`. */
+  /**
+   * The page's content as data, for clients that send `Accept: application/json`. A page that polls for a job says so
+   * with `isRunning: true`.
+   */
   readonly data: object
   /** The refresh interval. Default: 10 seconds. */
   readonly refreshMs?: number

@@ -6,10 +6,10 @@ import { Assets } from '../../src/server/assets.ts'
 import { HAS_BROWSER, startBrowser } from './start-browser.ts'
 
 /** The HTML of a page that refreshes continuously, and shows the number of responses so far. */
-const pageUrl = (count: number, script: string, end: string, user: string): string => `<!doctype html>
+const pageUrl = (count: number, script: string, end: string, user: string, job: string): string => `<!doctype html>
   <html><body>
     <nav id="nav"></nav><p class="user">${user}</p>
-    <main id="main" data-refresh="20">
+    <main id="main" data-refresh="20" ${job}>
       <p class="top"><span>Topic</span><span id="count">${count}</span></p>
       <form><input id="time" name="at" value=""><input id="filter" name="filter" value="old"></form>
       <h1>Healthy</h1>
@@ -31,6 +31,7 @@ describe.skipIf(!HAS_BROWSER)('a page that is refreshed', () => {
   let isSilent = false
   let end = ''
   let user = 'ann'
+  let job = ''
   let tookMs = 0
   let answeredMs = 0
   const pausesMs: number[] = []
@@ -44,7 +45,7 @@ describe.skipIf(!HAS_BROWSER)('a page that is refreshed', () => {
     if (tookMs > 0) await sleep(tookMs)
     answeredMs = performance.now()
     if (isStarting) return reply.code(502).send('<h1>Bad gateway</h1>')
-    return reply.send(pageUrl(++count, await assets.scriptUrl(), url === '/?more' ? '' : end, user))
+    return reply.send(pageUrl(++count, await assets.scriptUrl(), url === '/?more' ? '' : end, user, job))
   })
 
   beforeAll(async () => {
@@ -164,6 +165,23 @@ describe.skipIf(!HAS_BROWSER)('a page that is refreshed', () => {
     await page.evaluate('AbortSignal.timeout = () => new AbortController().signal')
     await refreshed()
     expect(await page.locator('.lost').count()).toBe(0)
+  })
+
+  it('is refreshed in a hidden tab only while its job runs', async () => {
+    const hide = (isHidden: boolean): Promise<unknown> =>
+      page.evaluate(`Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true }).hidden`)
+    job = 'data-job'
+    await page.waitForSelector('main[data-job]')
+    await hide(true)
+    await refreshed()
+    await refreshed()
+    job = ''
+    await page.waitForSelector('main:not([data-job])')
+    const last = count
+    await sleep(500)
+    expect(count).toBe(last)
+    await hide(false)
+    await refreshed()
   })
 
   it('is refreshed less often if it is slow', async () => {

@@ -56,6 +56,7 @@ async function view(request: PageRequest): Promise<PageView> {
       </div>`,
     data: {
       topic: topic.name,
+      isRunning: search?.isRunning === true,
       problems: address.problems,
       invalidWrites: topic.invalidWrites,
       ...list.data,
