@@ -80,3 +80,20 @@ test('a search covers the whole log, finds the ACLs of a user, and has one entry
   expect(await open({ before: '00:00' })).toContain('No change matches.')
   expect(await open({ before: '2 days ago' })).toContain('No change matches.')
 })
+
+test('the pages of a search leave out no match, although a page has a limited number of rows', async () => {
+  await using cluster = await createTestCluster({ nodes: 1, properties: { 'changes.topic.enable': 'true' } })
+  const { client } = cluster
+  const quotas = { producer_byte_rate: 1_000 }
+  await client.admin.quotas.alter(Array.from({ length: 2_100 }, (_, at) => ({ entity: { user: `u${at}` }, quotas })))
+  await expect.poll(async () => (await cluster.records('__changes')).length).toBeGreaterThanOrEqual(2_100)
+  const visitor = new Visitor({ name: null, client, mayChange: true })
+  const users: string[] = []
+  for (let link: string | undefined = 'kind=quota'; link !== undefined;) {
+    const query = { ...Object.fromEntries(new URLSearchParams(link.replaceAll('&amp;', '&'))), rows: '2000' }
+    const view = await changesPage.show(requestFor(snapshot(), { visitor, query }))
+    users.push(...(textOf(view).match(/user u\d+/g) ?? []))
+    link = /href="\/changes\?([^"]*)">Older changes/.exec(view.main.text)?.[1]
+  }
+  expect([users.length, new Set(users).size]).toEqual([2_100, 2_100])
+})

@@ -2,7 +2,7 @@ import { countText, html, type Markup } from '@millrace/base'
 import { buildUrl, type PageRequest } from './page.ts'
 
 const ROWS = 100
-const MAX_ROWS = 2_000
+export const MAX_ROWS = 2_000
 
 /** The number of rows that the URL requests. Lists start with a hundred, and grow on scrolling. */
 export function parseRowLimit({ rows }: PageRequest['query']): number {

@@ -1,6 +1,7 @@
 import { CHANGES_TOPIC as TOPIC, ErrorCode } from '@millrace/base'
 import { AuthorizationError, type Client, findAuthorizationError, KafkaError } from '@millrace/client'
 import { type Change, type ChangeRecord, readChangeRecords } from '@millrace/operations'
+import { MAX_ROWS } from '../lists.ts'
 
 /** How many records of a partition are held at once during a search. */
 const SEARCH_STEP = 5_000
@@ -77,7 +78,7 @@ async function read(
     end: Math.min(last[at] ?? 0, ends?.[at] ?? before[at]?.offset ?? Infinity),
   }))
   const hasEarlier = (): boolean => unread.some(({ start, end }) => start < end)
-  const step = matches === undefined ? Math.ceil(max / unread.length) : SEARCH_STEP
+  let step = matches === undefined ? Math.ceil(max / unread.length) : SEARCH_STEP
   let changes: readonly ChangeRow[] = []
   let unreadable = 0
   while (changes.length < max && hasEarlier()) {
@@ -86,7 +87,13 @@ async function read(
     )
     const part = await readChangeRecords(client.consumer({ assign, until: 'end', signal }))
     signal.throwIfAborted()
-    changes = [...part.records.flatMap(toRows).filter(matches ?? (() => true)), ...changes]
+    const found = part.records.flatMap(toRows).filter(matches ?? (() => true))
+    // The next page begins before all that was read, so changes that do not fit on this one would be on none.
+    if (changes.length + found.length > MAX_ROWS && step > 1) {
+      step = Math.ceil(step / 2)
+      continue
+    }
+    changes = [...found, ...changes]
     unreadable += part.unreadable
     for (const range of unread) range.end = Math.max(range.start, range.end - step)
   }
