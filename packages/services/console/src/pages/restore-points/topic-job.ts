@@ -76,7 +76,8 @@ function titleOf({ action, topic }: TopicChange): string {
 export function startJob(visitor: Visitor, change: TopicChange, work: Work): void {
   const title = titleOf(change)
   if (jobsOf(visitor).some((job) => job.isRunning && job.title === title)) return
-  JOBS.add(visitor, title, new TopicJob(change, work))
+  const release = visitor.retain()
+  JOBS.add(visitor, title, new TopicJob(change, (onProgress) => work(onProgress).finally(release)))
 }
 
 /** Returns a user's running jobs and their most recent job, newest first. */
