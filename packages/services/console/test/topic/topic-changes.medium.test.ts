@@ -198,6 +198,16 @@ describe('a topic', () => {
     expect(answer).toMatchObject({ status: 409, data: { error: expect.stringContaining('delete.protection') } })
   })
 
+  it('that was protected since the preview keeps its records', async () => {
+    await cluster.client.admin.createTopic({ name: 'ledger', partitions: 1 })
+    await cluster.send('ledger', [{ value: 'a' }])
+    const { text, fields } = await openPage(partitionsPage, 'ledger', { change: 'records', before: 'all' })
+    expect.soft(text).toContain('1 record of 1 partition is deleted.')
+    await cluster.client.admin.alterTopicConfigs('ledger', { 'delete.protection': 'true' })
+    await expect(make(deleteRecords, 'ledger', fields)).rejects.toThrow('delete.protection')
+    expect(await cluster.records('ledger')).toHaveLength(1)
+  })
+
   it('is previewed with the records that it has now, and is not deleted if more have come since', async () => {
     await cluster.client.admin.createTopic({ name: 'young', partitions: 1 })
     const { topicId: id } = await cluster.client.admin.describeTopic('young')

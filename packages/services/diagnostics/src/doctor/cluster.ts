@@ -1,4 +1,4 @@
-import { getOrInsert, toChunks } from '@millrace/base'
+import { getOrInsert, pluralize, toChunks } from '@millrace/base'
 import type {
   Admin,
   BrokerDescription,
@@ -83,7 +83,7 @@ export async function checkPartitions(
   const count = topics.reduce((sum, { partitions }) => sum + partitions.length, 0)
   const except = brokerSet.demoted?.size ? ', except on the demoted broker' : ''
   return [
-    ...orOk('partitions', results(false), `All replicas of ${count} partitions are in sync${except}.`),
+    ...orOk('partitions', results(false), `All replicas of ${pluralize(count, 'partition')} are in sync${except}.`),
     ...results(true),
   ]
 }

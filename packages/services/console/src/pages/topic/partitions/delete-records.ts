@@ -56,8 +56,8 @@ export async function recordsPanel(topic: TopicState, request: PageRequest): Pro
       })),
       effect:
         total > 0 &&
-        html`<b>${pluralize(total, 'record')}</b> of ${pluralize(deletions.length, 'partition')} are deleted. ${LOST}
-          ${usersText(topic)}`,
+        html`<b>${pluralize(total, 'record')}</b> of ${pluralize(deletions.length, 'partition')}
+          ${total === 1 ? 'is' : 'are'} deleted. ${LOST} ${usersText(topic)}`,
       command: namedCommand('topic delete-records', topic.name, `--before ${before}`),
       refusal: deletionRefusal(topic) ?? rejectionReason(topic, total),
       action: {
@@ -129,7 +129,10 @@ export const deleteRecords: Change = { path: '/topics/:topic/records/delete', ma
 
 /** Deletes up to the offsets that the user has seen, so that newer records stay. */
 async function remove(request: ChangeRequest): Promise<ChangeResult> {
-  const { name: topic, partitions } = await sameTopic(request)
+  const current = await sameTopic(request)
+  const { name: topic, partitions } = current
+  const refusal = deletionRefusal(current)
+  if (refusal !== null) throw new PageError(409, refusal, 'No record was deleted.')
   const offsets = (request.form['offsets'] ?? '').split(',').map((text) => /^(\d+):(\d+)$/.exec(text))
   const deletions = offsets.map((match) => ({ topic, partition: Number(match?.[1]), before: Number(match?.[2]) }))
   if (deletions.some(({ partition, before }) => !(partition < partitions.length) || !Number.isSafeInteger(before)))
