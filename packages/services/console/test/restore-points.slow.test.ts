@@ -14,7 +14,7 @@ const cluster = await createTestCluster({
   tieredStorage: true,
   timeoutMs: 60_000,
   users: { ann: 'pass' },
-  acls: [],
+  acls: [{ principal: 'User:ann', resourceType: 'topic', resourceName: 'owned', operation: 'all' }],
   properties: { 'changes.topic.enable': 'true' },
   topics: { orders: { records: [{ value: 'first' }] }, scratch: { configs: { 'backup.enable': 'false' } } },
 })
@@ -33,9 +33,9 @@ function open(query = {}, visitor = request.visitor): Promise<string> {
   }, 60_000)
 }
 
-async function remove(name: string, fields = {}): Promise<void> {
+async function remove(name: string, fields = {}, visitor = request.visitor): Promise<void> {
   const { topicId: id } = await admin.describeTopic(name)
-  await deleteTopic.make({ ...request, params: { topic: name }, form: { id, name, ...fields } })
+  await deleteTopic.make({ ...request, visitor, params: { topic: name }, form: { id, name, ...fields } })
 }
 
 test('a topic that the console has deleted is listed, and comes back with its records and offsets', async () => {
@@ -88,4 +88,14 @@ test('a user without permissions sees neither the points nor the jobs of others'
   expect(text).toMatch(
     /^The restore points cannot be listed. You are not authorized.* Undelete topic orders .*Not possible:/,
   )
+})
+
+test('an owner without permissions on the cluster deletes a topic, and learns why no points are listed', async () => {
+  await using client = createClient(cluster.login('ann').connection)
+  const owner = new Visitor({ name: 'ann', client, mayChange: true })
+  await admin.createTopic({ name: 'owned' })
+  await remove('owned', {}, owner)
+  expect(await open({}, owner)).toMatch(/You are not authorized.* Deleted topic owned after a restore point/)
+  await expect(admin.describeTopic('owned')).rejects.toThrow('owned')
+  expect(await open({ undelete: 'owned' }, owner)).toMatch(/Not possible: .*not authorized to alter the cluster/)
 })

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { type Planning, planFor } from '../../src/pages/brokers/moves/plans.ts'
+import { balancedText } from '../../src/pages/brokers/moves/plan-pane.ts'
+import { type Planning, planFor, type ProposedPlan } from '../../src/pages/brokers/moves/plans.ts'
 import type { Visitor } from '../../src/visitors/visitor.ts'
 import { snapshot } from '../snapshot.ts'
 
@@ -40,4 +41,33 @@ it('caches only a plan that can be executed, and plans again after any other res
   const shown = await poll()
   expect(shown).toMatchObject({ made: { plan: { moves: [{}, {}] } } })
   expect(await poll()).toBe(shown)
+})
+
+/** Plans for two brokers, each of which has a replica of both partitions and is preferred for one of them. */
+async function planWithLeaders(leaders: readonly number[]): Promise<ProposedPlan> {
+  const partitions = leaders.map((leader, partition) => {
+    const replicas = partition === 0 ? [1, 2] : [2, 1]
+    return { partition, replicas, leader, isr: replicas, offlineReplicas: [] }
+  })
+  const admin = {
+    describeCluster: async () => ({ brokers: [1, 2].map((id) => ({ id, rack: null, fenced: false })) }),
+    listTopics: async () => [{ name: 'orders', partitions }],
+    reassignments: async () => [],
+    logDirs: { describe: async () => [] },
+    health: { describe: async () => null },
+  }
+  const request = { visitor: { client: { admin } } as unknown as Visitor, snapshot: snapshot() }
+  let planning = await planFor(request, { kind: 'balance' })
+  while (planning.state === 'working') planning = await planFor(request, { kind: 'balance' })
+  if (planning.state === 'refused') throw new Error(planning.message)
+  return planning.made
+}
+
+it.each([
+  [[1, 2], 'Replicas, leaders and data are balanced.'],
+  [[1, 1], 'There is nothing to reassign now, but 1 partition is not led by the preferred broker.'],
+])('calls a cluster balanced only if its leaders are: %j', async (leaders, text) => {
+  const made = await planWithLeaders(leaders)
+  expect(made.plan.moves).toEqual([])
+  expect(balancedText(made, snapshot())).toBe(text)
 })

@@ -99,6 +99,13 @@ describe('a group', () => {
     expect(diagnoseGroup(group.toFacts(), -HOUR + 6 * MINUTE).finding).toMatchObject({ kind })
   })
 
+  it('that has committed nothing, as a sink that fails on its first record, has no lag of 0', () => {
+    const { group, topics } = simulate(1, () => false)
+    group.recordOffsets([], topics, 2 * MINUTE)
+    group.updateTimeLag(topics, 2 * MINUTE)
+    expect(group.state(null)).toMatchObject({ unread: null, behindMs: null, hasNoOffsets: true })
+  })
+
   it('that reads every four minutes is not stuck', () => {
     expect(simulate(31, (_, minute) => minute % 4 === 0).judged.finding).toBeNull()
   })
