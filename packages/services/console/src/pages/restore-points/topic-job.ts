@@ -77,7 +77,7 @@ export function startJob(visitor: Visitor, change: TopicChange, work: Work): voi
   const title = titleOf(change)
   if (jobsOf(visitor).some((job) => job.isRunning && job.title === title)) return
   const release = visitor.retain()
-  JOBS.add(visitor, title, new TopicJob(change, (onProgress) => work(onProgress).finally(release)))
+  JOBS.add(visitor, title, new TopicJob(change, (onProgress) => work(onProgress).finally(() => void release())))
 }
 
 /** Returns a user's running jobs and their most recent job, newest first. */
