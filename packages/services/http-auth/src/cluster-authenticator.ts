@@ -66,6 +66,8 @@ export class ClusterAuthenticator {
   private readonly mechanisms: readonly (typeof PASSWORD_MECHANISMS)[number][]
   /** The credentials that the cluster has accepted, by their hash. */
   private readonly accepted = new Map<string, Accepted>()
+  /** The hashes of credentials that the cluster has rejected, perhaps too late for the request that asked. */
+  private readonly rejected = new Set<string>()
   /** The checks in progress, by a hash of the credentials. */
   private readonly checks = new Map<string, Check>()
   /** The claim that holds the user name, as configured or as last confirmed by the cluster. */
@@ -102,8 +104,12 @@ export class ClusterAuthenticator {
     return user === null ? { problem: 'needs login' } : { user }
   }
 
-  /** Whether the cluster rejects credentials that it once accepted. False if it does not respond within a second. */
+  /**
+   * Whether the cluster rejects credentials that it once accepted. If it does not respond within a second, its last
+   * answer stands.
+   */
   async isRevoked(login: Login): Promise<boolean> {
+    if (this.rejected.has(cacheKey(login))) return true
     if ((this.accepted.get(cacheKey(login))?.freshUntilMs ?? 0) > performance.now()) return false
     return this.startCheck(login)?.isRejected ?? false
   }
@@ -123,7 +129,12 @@ export class ClusterAuthenticator {
   private async askCluster(login: Login, key: string): Promise<string | null> {
     const user = await (login.scheme === 'basic' ? this.passwordUser(login) : this.tokenUser(login.token))
     this.accepted.delete(key)
-    if (user === null) return null
+    this.rejected.delete(key)
+    if (user === null) {
+      if (this.rejected.size >= MAX_CACHED) this.rejected.clear()
+      this.rejected.add(key)
+      return null
+    }
     if (this.accepted.size >= MAX_CACHED) this.accepted.clear()
     const nowMs = performance.now()
     const validUntilMs = nowMs + Math.min(VALID_MS, remainingMs(login))

@@ -6,7 +6,9 @@ import type { ConsoleAuth } from '../../src/index.ts'
 import { Sessions } from '../../src/visitors/sessions.ts'
 
 const mechanism = 'SCRAM-SHA-512'
-const cluster = await createTestCluster({ nodes: 1, secured: true })
+/** The cluster rejects a password later than a request waits for the answer. */
+const properties = { 'connection.failed.authentication.delay.ms': '1200' }
+const cluster = await createTestCluster({ nodes: 1, secured: true, properties })
 const { connection, client } = cluster
 const checker = new ClusterAuthenticator({
   connection: { ...connection, sasl: { mechanism, username: 'console', password: 'secret' } },

@@ -50,7 +50,7 @@ export class QueryJob implements Job {
   }
 
   stop(): void {
-    const fix = 'Run it again, and keep its page in view until it has finished.'
+    const fix = 'Run it again, and keep its page open until it has finished.'
     this.stopping.abort(new MillraceError('REQUEST_REFUSED', 'The query was stopped.', { fix }))
   }
 
