@@ -1,6 +1,6 @@
 // Upgrades the Compose clusters from the last release with `cluster restart`, while producers write to them.
 import { execFile, spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -10,7 +10,8 @@ import { VERSION } from '@millrace/base'
 import { type Client, connectionOptions, createClient } from '@millrace/client'
 import { freePorts } from '@millrace/testing'
 import { pathWithMillrace } from '../../src/harness/cluster/node-program.ts'
-import { LAST_RELEASE, releasedFile, releasedMain, releases } from '../../src/harness/cluster/released-program.ts'
+import { buildReleasedImage } from '../../src/harness/cluster/released-image.ts'
+import { LAST_RELEASE, releasedMain, releases } from '../../src/harness/cluster/released-program.ts'
 
 const root = join(import.meta.dirname, '../../..')
 /** The name of the Compose project and of its image, so that other tests keep their `millrace:local`. */
@@ -60,20 +61,12 @@ async function readValues(client: Client, topic: string): Promise<ReadonlySet<st
   return values
 }
 
-/** Builds a release on the present base image, because `npm run setup` provides no other. */
-async function buildReleased(release: string, image: string, directory: string): Promise<void> {
-  const [base = ''] = /^FROM \S+/m.exec(readFileSync(join(root, 'deploy/Dockerfile'), 'utf8')) ?? []
-  const dockerfile = join(directory, 'Dockerfile')
-  writeFileSync(dockerfile, releasedFile(release, 'deploy/Dockerfile').replaceAll(/^FROM \S+/gm, base))
-  await shell(`git archive --add-file ${dockerfile} ${release} | docker build -t ${image} -`)
-}
-
 /** Starts a Compose cluster from the image and Compose file of a release, for the duration of the test. */
 async function startReleased(release: string, file: string) {
   const image = `millrace:${release}`
+  await buildReleasedImage(release, image)
   const directory = mkdtempSync(join(tmpdir(), 'millrace-upgrade-'))
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
-  if (!succeeds('image', 'inspect', image)) await buildReleased(release, image, directory)
   const ports = await freePorts(7)
   const bootstrap = ports.slice(0, 3).map((port) => `127.0.0.1:${port}`)
   const names = ['PORT_1', 'PORT_2', 'PORT_3', 'HTTP_1', 'HTTP_2', 'HTTP_3', 'CONSOLE_PORT']

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, type TestContext, vi } from 'vitest'
 import { type CertificateAuthority, createCa } from '@millrace/certificates'
+import { buildReleasedImage } from '../../src/harness/cluster/released-image.ts'
 import { LAST_RELEASE, releasedMain, releases } from '../../src/harness/cluster/released-program.ts'
 import { execute, HAS_KUBERNETES, type Kubernetes, openKubernetes } from '../../src/harness/kubernetes/cluster.ts'
 import { HelmRelease } from '../../src/harness/kubernetes/helm-release.ts'
@@ -144,8 +145,7 @@ describe.skipIf(!HAS_KUBERNETES || !succeeds('info') || !releases.includes(LAST_
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'millrace-kubernetes-'))
     const released = `${REPOSITORY}:${LAST_RELEASE}`
-    if (!succeeds('image', 'inspect', released))
-      await execute('sh', '-c', `git archive ${LAST_RELEASE} | docker build -f deploy/Dockerfile -t "$0" -`, released)
+    await buildReleasedImage(LAST_RELEASE, released)
     if (TAG !== MILLRACE_KUBE_TAG) await execute('docker', 'build', '-f', 'deploy/Dockerfile', '-t', IMAGE, '.')
     await execute('sh', '-c', `git archive ${LAST_RELEASE} deploy/helm | tar -x -C "$0"`, directory)
     cluster = await openKubernetes(directory)
