@@ -58,13 +58,13 @@ export async function server(options: ServerOptions): Promise<void> {
   const shutdown = new Shutdown(log, orphaned)
   let node: Node | null = null
   process.on('message', (message) => void (message === SHUTDOWN || respond(node, message as NodeRequest)))
-  const hasServices = config.registry !== null || config.console !== null
   node = await startNode(world, config, {
     lock: lockDirectory,
     log: nodeLog,
     missingMounts: missingMounts([config.metadataDir, ...config.logDirs]),
     isNew: options.temporary !== undefined || (read.replacesKafka && isAlone(config)),
-    ...(hasServices && {
+    // Every broker may have to validate records. A process starts only when it is needed.
+    ...(config.broker && {
       supervisor: (await import('../../services/launch.ts')).superviseServices(nodeLog.logger('services'), memory),
     }),
   })
