@@ -41,35 +41,51 @@ async function createTopic(name: string, type: SchemaType, schema: string): Prom
   return Buffer.from(format.encode('{}', { topic: name, part: 'value' })).subarray(0, 5)
 }
 
-describe.runIf(process.platform === 'linux')('the validation process of a small node', () => {
-  beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'millrace-validation-'))
-    const settings = `process.roles=broker,controller
-      node.id=1
-      controller.quorum.voters=1@${peer}
-      listeners=PLAINTEXT://${kafka},CONTROLLER://${peer}
-      controller.listener.names=CONTROLLER
-      log.dirs=${join(directory, 'data')}
-      transaction.state.log.replication.factor=1
-      transaction.state.log.min.isr=1
-      transaction.state.log.num.partitions=1
-      http.listener=${http}
-      schema.registry.listener=${registry}`
-    writeFileSync(join(directory, 'node.properties'), settings)
-    node = spawn(process.execPath, [CLI, 'server', '--config', 'node.properties', '--memory', '384MiB'], {
-      cwd: directory,
-    })
-    watchOutput(node)
-    await vi.waitUntil(() => get(`${registry}/`), WAIT)
-    services = children()
-    client = createClient({ bootstrap: [kafka] })
+async function start(...more: readonly string[]): Promise<void> {
+  directory = mkdtempSync(join(tmpdir(), 'millrace-validation-'))
+  const settings = `process.roles=broker,controller
+    node.id=1
+    controller.quorum.voters=1@${peer}
+    listeners=PLAINTEXT://${kafka},CONTROLLER://${peer}
+    controller.listener.names=CONTROLLER
+    log.dirs=${join(directory, 'data')}
+    transaction.state.log.replication.factor=1
+    transaction.state.log.min.isr=1
+    transaction.state.log.num.partitions=1
+    http.listener=${http}`
+  writeFileSync(join(directory, 'node.properties'), [settings, ...more].join('\n'))
+  node = spawn(process.execPath, [CLI, 'server', '--config', 'node.properties', '--memory', '384MiB'], {
+    cwd: directory,
   })
+  watchOutput(node)
+  await vi.waitUntil(() => get(more.length === 0 ? `${http}/livez` : `${registry}/`), WAIT)
+  services = children()
+  client = createClient({ bootstrap: [kafka] })
+}
 
-  afterAll(async () => {
-    node.kill('SIGKILL')
-    await client.close({ timeoutMs: 0 })
-    rmSync(directory, { recursive: true, force: true })
+async function stop(): Promise<void> {
+  if (node.kill('SIGKILL')) await once(node, 'exit')
+  await client.close({ timeoutMs: 0 })
+  rmSync(directory, { recursive: true, force: true })
+}
+
+describe.runIf(process.platform === 'linux')('a node without a registry or a console', () => {
+  beforeAll(() => start())
+  afterAll(stop)
+
+  test('starts a process for its first check, too', async () => {
+    const configs = { 'confluent.value.schema.validation': 'true' }
+    await client.admin.createTopic({ name: 'orders', partitions: 1, configs })
+    expect(children()).toEqual([])
+    await using producer = client.producer()
+    await expect(producer.send({ topic: 'orders', value: '\0\0\0\0\u0001{}' })).rejects.toThrow(/schema/)
+    expect(children()).toHaveLength(1)
   })
+})
+
+describe.runIf(process.platform === 'linux')('the validation process of a small node', () => {
+  beforeAll(() => start(`schema.registry.listener=${registry}`))
+  afterAll(stop)
 
   test('is replaced when it is killed, and its producers lose, repeat and reorder nothing', async () => {
     const value = Buffer.concat([await createTopic('orders', 'JSON', '{}'), Buffer.from('{}')])
