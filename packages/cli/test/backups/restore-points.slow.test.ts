@@ -58,7 +58,8 @@ async function transact(cluster: TestCluster, topics: readonly string[]): Promis
   await until(async () => (await client.admin.transactions.list()).every(({ state }) => state.startsWith('Complete')))
   await upload(cluster, 'orders', [])
   await new Promise((written) => void write('open', () => new Promise(() => written(null))).catch(() => {}))
-  broker(cluster).requests['handlers'].set(WriteTxnMarkersApi.key, () => {})
+  const handlers = Reflect.get(broker(cluster).requests, 'handlers') as Map<number, () => void>
+  handlers.set(WriteTxnMarkersApi.key, () => {})
   await write('decided', () => {})
 }
 
