@@ -314,7 +314,7 @@ export class GlobalTables {
   /**
    * If partitions were added, rewinds to the offsets that the last `catchUp` reached, so that the later records are
    * reapplied in timestamp order. `tail` has not read the added partitions, so it may have applied values that
-   * are newer than those in them. The added partitions begin anew, because an interrupted `catchUp` may have read them.
+   * are newer than those in them. Added partitions rewind to their start: an interrupted `catchUp` may have read them.
    */
   private async rewindIfGrown(partitions: readonly string[], earliest: readonly (number | null)[]): Promise<void> {
     const compared = partitions.map((name) => this.state.position.offsets[name + COMPARED])
