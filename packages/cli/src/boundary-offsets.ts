@@ -1,6 +1,5 @@
-import { MillraceError } from '@millrace/base'
+import { MillraceError, namedCommand } from '@millrace/base'
 import type { Client, NewOffset, TopicPartition } from '@millrace/client'
-import { namedCommand } from '@millrace/operations/internal'
 
 /** Returns the start or end offsets of partitions. Throws if a partition does not exist or has no leader. */
 export async function boundaryOffsets(

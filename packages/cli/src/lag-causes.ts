@@ -1,5 +1,5 @@
 // Finds out why groups lag, for `doctor` and `group lag`.
-import { partitionKey, pluralize, sum } from '@millrace/base'
+import { namedCommand, partitionKey, pluralize, sum } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import {
   type CheckResult,
@@ -19,7 +19,6 @@ import {
   type NodeGroups,
   skewText,
 } from '@millrace/diagnostics'
-import { namedCommand } from '@millrace/operations/internal'
 import { getJson, type HttpEndpoint } from './http-endpoints.ts'
 
 /** `doctor` explains this many groups, and counts the others. */

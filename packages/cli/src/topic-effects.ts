@@ -4,6 +4,7 @@ import {
   estimateRecords,
   isDeliveryTopic,
   MillraceError,
+  namedCommand,
   pluralize,
   restoreCount,
   scheduleTarget,
@@ -11,7 +12,6 @@ import {
   toChunks,
 } from '@millrace/base'
 import type { Admin, Client, RecordDeletion, TopicMetadata } from '@millrace/client'
-import { namedCommand } from '@millrace/operations/internal'
 import { DELETE_PROTECTION, parseBoolean } from '@millrace/settings'
 import { boundaryOffsets } from './boundary-offsets.ts'
 import { orUnknown } from './confirm.ts'

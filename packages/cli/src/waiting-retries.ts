@@ -1,5 +1,5 @@
 // Finds pending delayed retries, for `doctor` and `group lag`.
-import { pluralize, sum } from '@millrace/base'
+import { namedCommand, pluralize, sum } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { type WaitingRetries, withoutErrorMessage } from '@millrace/client/internal'
 import {
@@ -9,7 +9,6 @@ import {
   retrySchedules,
   withErrorMessages,
 } from '@millrace/diagnostics'
-import { namedCommand } from '@millrace/operations/internal'
 import { ScheduleReader } from '@millrace/scheduler'
 import { getJson, type HttpEndpoint } from './http-endpoints.ts'
 

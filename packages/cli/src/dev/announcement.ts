@@ -1,5 +1,4 @@
-import { formatAddress, pluralize, isLoopback } from '@millrace/base'
-import { namedCommand } from '@millrace/operations/internal'
+import { formatAddress, isLoopback, namedCommand, pluralize } from '@millrace/base'
 import { print, printJson } from '../output.ts'
 import { box } from '../tables.ts'
 import { withProgramName } from '../program-name.ts'

@@ -49,7 +49,7 @@ export {
 } from './net/ip-address.ts'
 export { pemText } from './net/pem.ts'
 export * from './net/tls.ts'
-export { commandText } from './text/command-text.ts'
+export { commandText, namedCommand, optionText } from './text/command-text.ts'
 export * from './text/counts.ts'
 export * as decimal from './text/decimal.ts'
 export * from './text/durations.ts'

@@ -1,3 +1,5 @@
+import { namedCommand } from './text/command-text.ts'
+
 /** The topic with the members and offsets of consumer groups. */
 export const OFFSETS_TOPIC = '__consumer_offsets'
 
@@ -78,5 +80,5 @@ export const CLIENT_SOFTWARE = 'millrace-ts'
  * recreating a deleted topic would not bring back its records and offsets.
  */
 export function missingTopicFix(name: string): string {
-  return `Create the topic first if it is new. If it was deleted by mistake, bring it back instead: millrace topic undelete ${name}`
+  return `Create the topic first if it is new. If it was deleted by mistake, bring it back instead: ${namedCommand('topic undelete', name)}`
 }

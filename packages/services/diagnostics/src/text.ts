@@ -1,5 +1,4 @@
-import { type ClientName, dateText, type ExceededQuota } from '@millrace/base'
-import { optionText } from '@millrace/operations/internal'
+import { type ClientName, dateText, type ExceededQuota, optionText } from '@millrace/base'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS

@@ -3,6 +3,7 @@ import {
   type Exposition,
   isRetryTopic,
   MillraceError,
+  namedCommand,
   scheduleTarget,
   scheduleTargetProblem,
   scheduleTopic,
@@ -259,6 +260,6 @@ async function checkScheduleTopic({ admin }: Client, { name, partitions }: Topic
   const policy = (await admin.topicConfigs(name)).find((entry) => entry.name === 'cleanup.policy')?.value
   if (policy?.trim() !== 'compact')
     throw new Error(
-      `${name} has cleanup.policy=${policy}; run: millrace topic alter ${name} --config cleanup.policy=compact`,
+      `${name} has cleanup.policy=${policy}; run: ${namedCommand('topic alter', name, '--config cleanup.policy=compact')}`,
     )
 }

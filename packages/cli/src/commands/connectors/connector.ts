@@ -4,13 +4,13 @@ import {
   decodeText,
   isUnencryptedUrl,
   MillraceError,
+  namedCommand,
   parseProperties,
   pluralize,
 } from '@millrace/base'
 import { clientConfig } from '@millrace/client'
 import { passwordOrToken } from '@millrace/client/internal'
 import { callWorker, isPublicSetting, type WorkerAccess, type WorkerRequest } from '@millrace/operations'
-import { namedCommand } from '@millrace/operations/internal'
 import { givenSettings } from '../../client-settings.ts'
 import { commandProcess } from '../../command-process.ts'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'

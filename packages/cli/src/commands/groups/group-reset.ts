@@ -1,7 +1,14 @@
-import { isRetryTopic, MillraceError, pluralize, restoreCount, sum, withoutRestoreGaps } from '@millrace/base'
+import {
+  isRetryTopic,
+  MillraceError,
+  namedCommand,
+  pluralize,
+  restoreCount,
+  sum,
+  withoutRestoreGaps,
+} from '@millrace/base'
 import type { Admin, Client, GroupDescription, NewOffset, TopicPartition } from '@millrace/client'
 import { planOffsets } from '@millrace/operations'
-import { namedCommand } from '@millrace/operations/internal'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
-import { namedCommand } from '@millrace/operations/internal'
+import { namedCommand } from '@millrace/base'
 import { lockDirectory, NodeDisk, openObjectStore, SystemClock, SystemTimers } from '@millrace/runtime'
 import { type LogRepair, repairPartitionLog, tieringModule } from '@millrace/server'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'

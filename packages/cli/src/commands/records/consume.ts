@@ -1,4 +1,4 @@
-import { ErrorCode, MillraceError } from '@millrace/base'
+import { ErrorCode, MillraceError, namedCommand } from '@millrace/base'
 import {
   type Client,
   type ConsumedRecord,
@@ -6,7 +6,6 @@ import {
   KafkaError,
   type TopicPartition,
 } from '@millrace/client'
-import { namedCommand } from '@millrace/operations/internal'
 import { type DecodedRecord, readMerged, resolveRanges } from '@millrace/query'
 import { commandProcess } from '../../command-process.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'

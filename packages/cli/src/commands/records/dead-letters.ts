@@ -1,4 +1,4 @@
-import { pluralize, MillraceError } from '@millrace/base'
+import { MillraceError, namedCommand, optionText, pluralize } from '@millrace/base'
 import type {
   Client,
   DeadLetter,
@@ -8,7 +8,6 @@ import type {
   DeadLetterProgress,
   SendBackResult,
 } from '@millrace/client'
-import { namedCommand, optionText } from '@millrace/operations/internal'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { partlyDone, UsageError } from '../../failure.ts'
 import { note, print, printJson, displayName, writeOut } from '../../output.ts'

@@ -4,11 +4,11 @@ import {
   isRetryTopic,
   listText,
   MillraceError,
+  namedCommand,
   parseDuration,
   pluralize,
 } from '@millrace/base'
 import { type Client, type ConsumedRecord, findAuthorizationError } from '@millrace/client'
-import { namedCommand } from '@millrace/operations/internal'
 import {
   isOverdue,
   release,

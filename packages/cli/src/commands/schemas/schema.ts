@@ -1,6 +1,5 @@
-import { isRetriable, type MillraceError } from '@millrace/base'
+import { isRetriable, type MillraceError, namedCommand } from '@millrace/base'
 import { schemaText } from '@millrace/operations'
-import { namedCommand } from '@millrace/operations/internal'
 import { type RegisteredSchema, RegistryError, SchemaError, type SchemaRegistry } from '@millrace/registry'
 import { commandProcess } from '../../command-process.ts'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'

@@ -1,7 +1,6 @@
-import { pluralize, MillraceError } from '@millrace/base'
+import { MillraceError, namedCommand, pluralize } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { DUMP_FIX, type DumpedUsers, readDump } from '@millrace/migration'
-import { namedCommand } from '@millrace/operations/internal'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { displayName, note, print, printJson } from '../../output.ts'
 

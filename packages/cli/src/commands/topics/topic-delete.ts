@@ -1,6 +1,5 @@
-import { MillraceError } from '@millrace/base'
+import { MillraceError, namedCommand } from '@millrace/base'
 import type { Admin, TopicMetadata } from '@millrace/client'
-import { namedCommand } from '@millrace/operations/internal'
 import { confirm, type ConfirmOptions, showsEffects } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { note, printResult } from '../../output.ts'

@@ -1,7 +1,6 @@
 import { describeTopicRisks, StreamsApplications, viewCluster } from '@millrace/operations'
-import { durationText, ErrorCode, inheritingCompanions, pluralize, sizeText } from '@millrace/base'
+import { durationText, ErrorCode, inheritingCompanions, namedCommand, pluralize, sizeText } from '@millrace/base'
 import { type Client, isAuthorizationError, KafkaError, type RemoteLog, type TopicMetadata } from '@millrace/client'
-import { namedCommand } from '@millrace/operations/internal'
 import { parseBoolean } from '@millrace/settings'
 import { newReplicas } from '../../balance/replication-factor.ts'
 import { confirm, type ConfirmOptions, showsEffects } from '../../confirm.ts'

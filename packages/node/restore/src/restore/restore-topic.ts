@@ -1,6 +1,7 @@
 import {
   isInternalTopic,
   isoTime,
+  namedCommand,
   randomUuid,
   RESTORE_GAP,
   scheduleTopic,
@@ -108,7 +109,7 @@ export async function restoreTopic(
 function replayNote({ topic }: Source, name: string): string {
   const replay = `No group has offsets for ${name}, so consumers and queues handle its records again or skip them, as their reset policy says.`
   return name === topic.name
-    ? `${replay} "millrace topic undelete ${name}" brings back a deleted topic with its groups.`
+    ? `${replay} "${namedCommand('topic undelete', name)}" brings back a deleted topic with its groups.`
     : replay
 }
 
@@ -140,7 +141,7 @@ async function candidatePoints(
   if (topicClosure(image, newName) === 'undeleting')
     throw refusal(
       `Topic ${newName} is being undeleted.`,
-      `If that was interrupted, run: millrace topic undelete ${newName}`,
+      `If that was interrupted, run: ${namedCommand('topic undelete', newName)}`,
     )
   const points = await relatedPoints(bucket)
   const chosen = choosePoint(bucket, points, atMs)

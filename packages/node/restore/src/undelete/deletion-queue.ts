@@ -1,4 +1,4 @@
-import { ErrorCode, randomUuid, type Uuid } from '@millrace/base'
+import { ErrorCode, namedCommand, randomUuid, type Uuid } from '@millrace/base'
 import type { DeletionOutcome } from '@millrace/kafka-api'
 import type { TopicImage } from '@millrace/metadata'
 import { Bucket } from '@millrace/tiering'
@@ -70,7 +70,7 @@ export class DeletionQueue {
     if (!(error instanceof TopicKept)) return { errorCode: ErrorCode.REQUEST_TIMED_OUT, errorMessage: message }
     return {
       errorCode: ErrorCode.POLICY_VIOLATION,
-      errorMessage: `topic ${name} was kept, because its final restore point failed: ${message}; correct that, or run "millrace topic delete ${name} --skip-backup"`,
+      errorMessage: `topic ${name} was kept, because its final restore point failed: ${message}; correct that, or run "${namedCommand('topic delete', name, '--skip-backup')}"`,
     }
   }
 }

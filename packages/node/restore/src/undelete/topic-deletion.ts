@@ -1,6 +1,6 @@
 // Deletes a topic in such a way that it can be undeleted: stops writes to the topic, takes a restore point, and only
 // then deletes the topic.
-import { deletedWith, ErrorCode, MillraceError, type Uuid } from '@millrace/base'
+import { deletedWith, ErrorCode, MillraceError, optionText, type Uuid } from '@millrace/base'
 import { type Backups, type BrokerContext, MetadataRefresh } from '@millrace/broker'
 import type { DeletionReport } from '@millrace/client'
 import { decode, encodeToBytes } from '@millrace/codec'
@@ -146,7 +146,7 @@ function checkSameTopic(image: ClusterImage, { id, name, incarnation }: Target):
   if (image.topicByName(name)?.id === id && topicIncarnation(image, id) === incarnation) return
   throw refusal(
     `Topic ${name} was deleted or recreated meanwhile. Nothing was changed.`,
-    `To see who did that, run: millrace changes --topic ${name}`,
+    `To see who did that, run: millrace changes ${optionText('topic', name)}`,
   )
 }
 

@@ -4,7 +4,9 @@ import {
   isInternalTopic,
   isoTime,
   type MillraceError,
+  namedCommand,
   OFFSETS_TOPIC,
+  optionText,
   RESTORE_GAP,
   scheduleTarget,
   SHARE_STATE_TOPIC,
@@ -99,7 +101,7 @@ async function findSource(context: RestoreContext, { topic: name, atMs }: Undele
   if (begun !== null && begun.topic !== name && topicClosure(image, begun.topic) === 'undeleting')
     throw refusal(
       `Topic ${name} is being undeleted with ${begun.topic}.`,
-      `Run: millrace topic undelete ${begun.topic}`,
+      `Run: ${namedCommand('topic undelete', begun.topic)}`,
     )
   // Use only restore points taken by this cluster, also before a recovery. The coordinators' current logs cannot be
   // replayed on top of a point from before a restore.
@@ -153,14 +155,14 @@ function checkPossible(image: ClusterImage, name: string): void {
   if (target !== null && image.topicByName(target) === null)
     throw refusal(
       `Topic ${target} does not exist, so the records of ${name} could not be delivered.`,
-      `To bring both back, run: millrace topic undelete ${target}`,
+      `To bring both back, run: ${namedCommand('topic undelete', target)}`,
     )
 }
 
 function notDeleted(name: string): MillraceError {
   return refusal(
     `Topic ${name} exists, and no restore point has a deleted topic with that name.`,
-    `To get an earlier state of it, run: millrace restore --topic ${name} --as NAME --at TIME`,
+    `To get an earlier state of it, run: millrace restore ${optionText('topic', name)} --as NAME --at TIME`,
   )
 }
 
@@ -179,7 +181,7 @@ function nameTaken(name: string, { takenMs }: RestorePoint): MillraceError {
   const at = `--at ${isoTime(takenMs)}`
   return refusal(
     `Topic ${name} was created again after its deletion.`,
-    `To get the old topic back, stop its producers and consumers, run "millrace topic delete ${name}", and then "millrace topic undelete ${name} ${at}". To keep the new one, copy the old records beside it: millrace restore --topic ${name} --as ${name}-old ${at}`,
+    `To get the old topic back, stop its producers and consumers, run "${namedCommand('topic delete', name)}", and then "${namedCommand('topic undelete', name, at)}". To keep the new one, copy the old records beside it: millrace restore ${optionText('topic', name)} --as ${name}-old ${at}`,
   )
 }
 
@@ -193,7 +195,7 @@ function checkCompanionsFree(image: ClusterImage, name: string, point: RestorePo
     if (saved !== null && present !== null && saved.id !== present.id)
       throw refusal(
         `Topic ${companion} was created again, so the one that was deleted with ${name} cannot come back.`,
-        `Run "millrace topic delete ${companion}", and repeat the undelete.`,
+        `Run "${namedCommand('topic delete', companion)}", and repeat the undelete.`,
       )
   }
 }
@@ -216,7 +218,7 @@ async function checkIntact(
   family: readonly TopicImage[],
 ): Promise<string[]> {
   const title = `The last restore point with ${topic.name}, that of ${isoTime(point.takenMs)},`
-  const copy = `copy the records of an earlier point: millrace restore --topic ${topic.name} --at TIME`
+  const copy = `copy the records of an earlier point: millrace restore ${optionText('topic', topic.name)} --at TIME`
   const logs = point.logs.filter(({ topicId }) => family.some(({ id }) => id === topicId))
   if (!logs.some(({ topicId }) => topicId === topic.id))
     throw refusal(`${title} lacks its records, because its backup.enable was off.`, `If it was on before, ${copy}`)
@@ -224,7 +226,7 @@ async function checkIntact(
   if (damage.length > 0)
     throw refusal(
       [`${title} is damaged:`, ...damage.slice(0, 10)].join('\n  '),
-      `Recover the objects from older versions, copy what is intact with "millrace restore --topic ${topic.name} --allow-missing", or ${copy}`,
+      `Recover the objects from older versions, copy what is intact with "millrace restore ${optionText('topic', topic.name)} --allow-missing", or ${copy}`,
     )
   // Positions and the outcomes of transactions come from the coordinators' logs.
   const coordinated = logsNamed(point, [OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC])

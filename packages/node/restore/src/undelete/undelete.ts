@@ -1,7 +1,7 @@
 // Undeletes a topic with its original ID, its companion topics (such as its schedule topic) and its groups' positions.
 // The topics stay closed to clients until the last step. Every step is idempotent, so any broker can resume an
 // interrupted attempt.
-import { ErrorCode, isoTime, MillraceError, scheduleTarget } from '@millrace/base'
+import { ErrorCode, isoTime, MillraceError, namedCommand, scheduleTarget } from '@millrace/base'
 import type { UndeleteReport } from '@millrace/client'
 import { partitionIdKey, type RestoredTopic, topicIncarnation, topicSource } from '@millrace/metadata'
 import type { UndeleteRequest } from '@millrace/protocol'
@@ -216,7 +216,7 @@ class Undeletion {
 }
 
 function addedNote({ name, partitions }: UndeletePlan['topic'], count: number): string {
-  return `Groups had read ${count} partitions of ${name}, but the point has ${partitions.length}, so keys go to other partitions than before the deletion. To add them again without their records, run: millrace topic alter ${name} --partitions ${count}`
+  return `Groups had read ${count} partitions of ${name}, but the point has ${partitions.length}, so keys go to other partitions than before the deletion. To add them again without their records, run: ${namedCommand('topic alter', name, `--partitions ${count}`)}`
 }
 
 function lossNotes({ point, topic, topics }: UndeletePlan): string[] {

@@ -1,12 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import {
-  commandText,
-  HTTP_CHALLENGE,
-  type HttpCredentials,
-  readHttpCredentials,
-  type TlsSettings,
-} from '@millrace/base'
+import { HTTP_CHALLENGE, type HttpCredentials, optionText, readHttpCredentials, type TlsSettings } from '@millrace/base'
 import type { Authenticator, ListenerSecurity, ScramLogin } from '@millrace/kafka-api'
 import { ANONYMOUS, type Authorizer, type Caller, CLUSTER_NAME, Operation, ResourceType } from '@millrace/security'
 import type { NodeConfig } from '../node-config.ts'
@@ -161,7 +155,7 @@ export class HttpAccess {
     return problem(
       403,
       'CLUSTER_AUTHORIZATION_FAILED',
-      `User:${name} is not authorized to describe the cluster. Grant it with: millrace acl add --user ${commandText(name)} --cluster --allow describe`,
+      `User:${name} is not authorized to describe the cluster. Grant it with: millrace acl add ${optionText('user', name)} --cluster --allow describe`,
     )
   }
 }

@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, namedCommand } from '@millrace/base'
 import { retryTopic } from '@millrace/protocol'
 import { KafkaError } from '../errors.ts'
 import { AuthorizationError } from '../security/authorization-error.ts'
@@ -18,7 +18,7 @@ export async function deleteRetryTopic(call: AdminCall, groupId: string): Promis
   if (!(error instanceof Error)) return
   if (error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return
   const what = `group ${groupId} was deleted, but its retry topic ${topic} was not`
-  const fix = `Run "millrace topic delete ${topic}", or a new group of this name repeats the old retries.`
+  const fix = `Run "${namedCommand('topic delete', topic)}", or a new group of this name repeats the old retries.`
   if (error instanceof AuthorizationError) throw Object.assign(error.with({ what, operation: 'delete' }), { fix })
   const code = error instanceof KafkaError ? error.code : ErrorCode.UNKNOWN_SERVER_ERROR
   throw Object.assign(new KafkaError(code, what, error.message), { fix, cause: error })

@@ -1,4 +1,12 @@
-import { type Address, ErrorCode, LogLimiter, MillraceError, scheduleTarget, ZERO_UUID } from '@millrace/base'
+import {
+  type Address,
+  ErrorCode,
+  LogLimiter,
+  MillraceError,
+  namedCommand,
+  scheduleTarget,
+  ZERO_UUID,
+} from '@millrace/base'
 import type { Api } from '@millrace/protocol'
 import { closingSignal } from '../closing.ts'
 import { ConnectionError, KafkaError, MissingTopicError } from '../errors.ts'
@@ -111,7 +119,7 @@ export class Cluster {
     if (target === null || this.missingForMs(target) > 0)
       return new MissingTopicError(target ?? name, 'the topic does not exist')
     const error = new MissingTopicError(name, `no scheduler serves it: there is no topic ${name}`, `topic ${target}`)
-    const fix = `On Apache Kafka, run: millrace scheduler ${target}. On Millrace, upgrade all nodes, and promote a mirror topic first.`
+    const fix = `On Apache Kafka, run: ${namedCommand('scheduler', target)}. On Millrace, upgrade all nodes, and promote a mirror topic first.`
     return Object.assign(error, { fix })
   }
 

@@ -4,7 +4,7 @@
 // Each record holds one page of bits under the key TOPIC_ID/PARTITION/PAGE. The value starts with the total number of
 // pages written so far for this topic ID (4 bytes), followed by the bits. A reader that finds fewer pages knows that
 // some were deleted.
-import { ErrorCode, getOrInsert, MillraceError, progressTopic, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, getOrInsert, MillraceError, namedCommand, progressTopic, ZERO_UUID } from '@millrace/base'
 import { inheritedReplicationFactor } from '../admin/original-replicas.ts'
 import { type TopicOrigin, topicOrigin } from '../admin/topic-origin.ts'
 import type { TopicMetadata } from '../cluster/metadata-cache.ts'
@@ -112,7 +112,7 @@ export class SentOffsets {
     if (this.exists) await this.checkRetention()
     // Check with the controller, because a broker may not yet know a topic that another run has just created.
     else if ((await this.create({ validateOnly: true })) && used !== null)
-      throw this.lost('was deleted', `On Millrace, run "millrace topic undelete ${this.name}". `)
+      throw this.lost('was deleted', `On Millrace, run "${namedCommand('topic undelete', this.name)}". `)
   }
 
   /** Creates the progress topic if necessary. Resolves with true if the topic did not exist yet. */

@@ -1,4 +1,4 @@
-import { authorizingTopic, commandText, ErrorCode } from '@millrace/base'
+import { authorizingTopic, ErrorCode, optionText } from '@millrace/base'
 import { BatchError, KafkaError } from '../errors.ts'
 import { CertificateError } from './certificate-error.ts'
 
@@ -179,10 +179,6 @@ export function grantCommand(principal: string | null, permission: MissingPermis
   const { resourceType, resourceName, operation } = permission
   // Strip `User:`, unless the rest looks like `Type:name`, which the command would read as a complete principal.
   const user = principal?.replace(/^User:(?![A-Za-z]+:.)/, '') ?? 'USER'
-  const resource = resourceType === 'cluster' ? '--cluster' : option(resourceType, resourceName)
-  return `millrace acl add ${option('user', user)} ${resource} --allow ${operation}`
-}
-
-function option(name: string, value: string): string {
-  return `--${name}${value.startsWith('-') ? '=' : ' '}${commandText(value)}`
+  const resource = resourceType === 'cluster' ? '--cluster' : optionText(resourceType, resourceName)
+  return `millrace acl add ${optionText('user', user)} ${resource} --allow ${operation}`
 }

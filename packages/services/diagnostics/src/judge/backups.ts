@@ -1,6 +1,5 @@
-import { durationText, pluralize } from '@millrace/base'
+import { durationText, namedCommand, pluralize } from '@millrace/base'
 import type { BackupStatus, ConfigEntry } from '@millrace/client'
-import { namedCommand } from '@millrace/operations/internal'
 import type { Finding } from '../finding.ts'
 
 /** How long a restore point may be overdue, as in the alert MillraceBackupOld. */

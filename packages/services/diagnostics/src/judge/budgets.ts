@@ -2,6 +2,7 @@ import {
   type BrokerActivity,
   countText,
   heavyCreators,
+  namedCommand,
   pluralize,
   roundedDurationText,
   sizeText,
@@ -10,7 +11,6 @@ import {
   type StateReport,
   sum,
 } from '@millrace/base'
-import { namedCommand } from '@millrace/operations/internal'
 import { brokerWarning, type Finding } from '../finding.ts'
 import { clientText, formatNames, percentText } from '../text.ts'
 

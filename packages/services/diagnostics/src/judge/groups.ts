@@ -1,5 +1,4 @@
-import { pluralize, roundedDurationText } from '@millrace/base'
-import { namedCommand } from '@millrace/operations/internal'
+import { namedCommand, pluralize, roundedDurationText } from '@millrace/base'
 import type { Finding } from '../finding.ts'
 import type { GroupState, LostMember, TopicLag } from '../snapshot.ts'
 import { diagnoseUnsubscribed, type MarkedOffset } from './stopped-groups.ts'

@@ -1,6 +1,5 @@
-import { durationText, pluralize } from '@millrace/base'
+import { durationText, namedCommand, pluralize } from '@millrace/base'
 import type { BrokerIntegrity } from '@millrace/client'
-import { namedCommand } from '@millrace/operations/internal'
 import { brokerWarning, type Finding } from '../finding.ts'
 
 /** How long a repair is reported as a sign of a failing disk. */

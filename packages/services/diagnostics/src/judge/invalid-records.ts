@@ -2,11 +2,11 @@ import {
   commandText,
   type InvalidRecordsReport,
   type InvalidRecordWriter,
+  namedCommand,
   pluralize,
   roundedDurationText,
   sum,
 } from '@millrace/base'
-import { namedCommand } from '@millrace/operations/internal'
 import type { Finding } from '../finding.ts'
 import { clientText } from '../text.ts'
 

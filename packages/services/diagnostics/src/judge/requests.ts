@@ -4,13 +4,14 @@ import {
   durationText,
   type ExceededQuota,
   listText,
+  namedCommand,
   NODE_USER,
+  optionText,
   pluralize,
   type RejectedWrites,
   speedText,
 } from '@millrace/base'
 import type { ClusterHealth } from '@millrace/client'
-import { namedCommand, optionText } from '@millrace/operations/internal'
 import { brokerWarning, type Finding } from '../finding.ts'
 import { clientText, percentText, quotaCommand } from '../text.ts'
 import { diagnoseSlowWrites } from './slow-writes.ts'

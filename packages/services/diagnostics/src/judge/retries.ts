@@ -1,6 +1,5 @@
-import { pluralize, roundedDurationText } from '@millrace/base'
+import { namedCommand, pluralize, roundedDurationText } from '@millrace/base'
 import type { WaitingRetries } from '@millrace/client/internal'
-import { namedCommand } from '@millrace/operations/internal'
 import type { Finding } from '../finding.ts'
 
 /**

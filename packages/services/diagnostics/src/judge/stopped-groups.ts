@@ -1,7 +1,6 @@
-import { FINISHED_REASON, pluralize, roundedDurationText } from '@millrace/base'
+import { FINISHED_REASON, namedCommand, optionText, pluralize, roundedDurationText } from '@millrace/base'
 import type { CommittedOffset } from '@millrace/client'
 import { type FailedRecords, readStopMark } from '@millrace/client/internal'
-import { namedCommand, optionText } from '@millrace/operations/internal'
 import type { Finding } from '../finding.ts'
 import type { GroupSummary, RebalanceCause } from '../node-groups.ts'
 import type { TopicLag } from '../snapshot.ts'

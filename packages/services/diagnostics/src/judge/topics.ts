@@ -1,6 +1,5 @@
-import { pluralize, listText, ReplicaPlanner } from '@millrace/base'
+import { listText, namedCommand, pluralize, ReplicaPlanner } from '@millrace/base'
 import type { BrokerDescription, ClusterHealth } from '@millrace/client'
-import { namedCommand } from '@millrace/operations/internal'
 import type { Finding } from '../finding.ts'
 import type { PartitionState } from '../snapshot.ts'
 import { diagnoseUploads } from './uploads.ts'

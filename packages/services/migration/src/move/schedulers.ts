@@ -1,7 +1,7 @@
 // A scheduled record must be delivered by exactly one cluster, so these checks ensure that one cluster has stopped
 // delivering before the other starts. Nodes never deliver from a schedule topic that is a mirror, or to a topic that is
 // a mirror.
-import { isRetryTopic, ownerOf, scheduleTarget } from '@millrace/base'
+import { isRetryTopic, namedCommand, ownerOf, scheduleTarget } from '@millrace/base'
 import { type Client, retryTopic } from '@millrace/client'
 import { parseBoolean } from '@millrace/settings'
 import type { PartitionEnds } from './ends.ts'
@@ -20,7 +20,7 @@ const MAX_READ_RECORDS = 200_000
 
 /** The command that stops or starts the delivery to a topic of a Millrace cluster. */
 export function schedulerCommand(topic: string, enable: 'true' | 'false'): string {
-  return `millrace topic alter ${topic} --config ${ENABLE}=${enable}`
+  return namedCommand('topic alter', topic, `--config ${ENABLE}=${enable}`)
 }
 
 /** Finds anything that could still deliver or schedule records at the source after these mirrors are promoted. */

@@ -1,4 +1,4 @@
-import { ErrorCode, MillraceError, RESTORE_COUNT_SETTING, restoreCount } from '@millrace/base'
+import { ErrorCode, MillraceError, namedCommand, RESTORE_COUNT_SETTING, restoreCount } from '@millrace/base'
 import { type Admin, BatchError, type CallOptions, KafkaError, type TopicMetadata } from '@millrace/client'
 import { isMillrace, topicOrigin, type TopicOrigin } from '@millrace/client/internal'
 
@@ -61,7 +61,7 @@ export class SchemasTopic {
     const mirrorId = origin && topic.topicId
     const restores = Math.max(restoreCount(topic), await this.clusterRestores(limits))
     if (policy === 'compact') return { topicId: logId(topic), restores, mirrorId, deleteRetentionMs }
-    const fix = `Set it to compact: millrace topic alter ${this.name} --config cleanup.policy=compact.`
+    const fix = `Set it to compact: ${namedCommand('topic alter', this.name, '--config cleanup.policy=compact')}.`
     throw this.unusable(`has cleanup.policy=${policy}, which deletes schemas after some time`, fix)
   }
 

@@ -1,4 +1,4 @@
-import { isRetriable, type Logger, MillraceError } from '@millrace/base'
+import { isRetriable, type Logger, MillraceError, namedCommand } from '@millrace/base'
 import { AbortError, type Client } from '@millrace/client'
 import { type ClientClock, type ClientTimer, PROCESS_CLOCK } from '@millrace/client/internal'
 import type { Decision, OpenRegistryLog, Preview, RegistryLog } from './registry-log.ts'
@@ -162,7 +162,7 @@ class TopicLog implements RegistryLog {
     const failure = this.reader.failure ?? this.writer.failure
     const why = failure === null ? 'it did not respond' : failure.message
     const what = `The schema registry could not use its topic ${this.topic} within ${afterMs} ms: ${why}.`
-    const fix = `Check that the brokers are running and that the topic has a leader: millrace topic describe ${this.topic}. If it was deleted, restore it, or restart the registry, which then starts with an empty one.`
+    const fix = `Check that the brokers are running and that the topic has a leader: ${namedCommand('topic describe', this.topic)}. If it was deleted, restore it, or restart the registry, which then starts with an empty one.`
     return new MillraceError('TIMED_OUT', what, { retriable: true, fix, ...(failure !== null && { cause: failure }) })
   }
 }

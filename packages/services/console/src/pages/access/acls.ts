@@ -1,7 +1,6 @@
-import { listText } from '@millrace/base'
+import { listText, optionText } from '@millrace/base'
 import type { Acl } from '@millrace/client'
 import { toPrincipal, toUser } from '@millrace/operations'
-import { optionText } from '@millrace/operations/internal'
 
 /** The resource pattern of an ACL. */
 export type Resource = Pick<Acl, 'resourceType' | 'resourceName' | 'patternType'>

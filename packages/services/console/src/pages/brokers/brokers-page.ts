@@ -1,6 +1,5 @@
-import { pluralize, countText, html, type Markup } from '@millrace/base'
+import { countText, html, type Markup, optionText, pluralize } from '@millrace/base'
 import { type BrokerState, type ClusterSnapshot, hasController } from '@millrace/diagnostics'
-import { optionText } from '@millrace/operations/internal'
 import { renderFooter, parseRowLimit } from '../lists.ts'
 import { type Page, type PageRequest, type PageView, PageError } from '../page.ts'
 import { brokerTable } from './broker-table.ts'

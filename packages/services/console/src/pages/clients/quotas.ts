@@ -1,6 +1,5 @@
-import { speedText } from '@millrace/base'
+import { optionText, speedText } from '@millrace/base'
 import type { ClientQuotas, QuotaEntity } from '@millrace/client'
-import { optionText } from '@millrace/operations/internal'
 
 /** The display names of the quotas that users can set. */
 export const LIMITS = {

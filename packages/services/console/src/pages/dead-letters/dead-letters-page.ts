@@ -1,6 +1,5 @@
-import { pluralize, countText, html, type Markup, momentText, timeText } from '@millrace/base'
+import { countText, html, type Markup, momentText, namedCommand, pluralize, timeText } from '@millrace/base'
 import type { DeadLetter, DeadLetterCause, DeadLetterList, DeadLetterPosition } from '@millrace/client'
-import { namedCommand } from '@millrace/operations/internal'
 import { toProblem } from '../failures.ts'
 import { buildUrl, messagesPath, type Page, type PageRequest, type PageView } from '../page.ts'
 import { recordData } from '../topic/messages/record-rows.ts'

@@ -1,6 +1,16 @@
-import { pluralize, countText, html, isoTime, listText, type Markup, type MarkupPart, timeText } from '@millrace/base'
+import {
+  countText,
+  html,
+  isoTime,
+  listText,
+  type Markup,
+  type MarkupPart,
+  namedCommand,
+  optionText,
+  pluralize,
+  timeText,
+} from '@millrace/base'
 import type { DeadLetter, DeadLetterCause, SendBackResult } from '@millrace/client'
-import { namedCommand, optionText } from '@millrace/operations/internal'
 import { changePanel } from '../change-panel.ts'
 import { toProblem } from '../failures.ts'
 import { buildUrl, type PageRequest } from '../page.ts'

@@ -1,6 +1,5 @@
-import { pluralize, html, type Markup } from '@millrace/base'
+import { html, type Markup, namedCommand, pluralize } from '@millrace/base'
 import { diagnoseRetries, findSkew, type GroupState, type Skew } from '@millrace/diagnostics'
-import { namedCommand } from '@millrace/operations/internal'
 import { changePanel } from '../change-panel.ts'
 import { buildUrl, type Page, type PageRequest, type PageView, PageError } from '../page.ts'
 import { offsetsDigest } from './group-changes.ts'

@@ -1,5 +1,4 @@
-import { pluralize, countText, html, type Markup, type MarkupPart, formatTimeInput } from '@millrace/base'
-import { namedCommand } from '@millrace/operations/internal'
+import { countText, formatTimeInput, html, type Markup, type MarkupPart, namedCommand, pluralize } from '@millrace/base'
 import { selectOptions } from '../forms.ts'
 import { buildUrl, type PageRequest } from '../page.ts'
 import { column, dataTable, rowHeader } from '../tables.ts'

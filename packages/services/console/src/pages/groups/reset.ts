@@ -1,7 +1,6 @@
-import { isRetryTopic, restoreCount } from '@millrace/base'
+import { isRetryTopic, namedCommand, optionText, restoreCount } from '@millrace/base'
 import type { Admin, StartPosition } from '@millrace/client'
 import { planOffsets } from '@millrace/operations'
-import { namedCommand, optionText } from '@millrace/operations/internal'
 import type { PageRequest } from '../page.ts'
 import { firstUnreadOffset, type GroupDetails, type GroupPartition, partitionLabel } from './group-reading.ts'
 import { type Move, type ResetPartition, planReset, type Target, parseTarget } from './reset-plan.ts'

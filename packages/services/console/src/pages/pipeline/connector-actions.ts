@@ -1,6 +1,5 @@
-import { pluralize, ErrorCode, html, type Markup } from '@millrace/base'
+import { ErrorCode, html, type Markup, namedCommand, optionText, pluralize } from '@millrace/base'
 import { KafkaError } from '@millrace/client'
-import { namedCommand, optionText } from '@millrace/operations/internal'
 import type { ConnectorState } from '../../connect/connector-state.ts'
 import { changePanel } from '../change-panel.ts'
 import { grantText } from '../grants.ts'

@@ -1,6 +1,5 @@
-import { html, isoTime, listText, type Markup, sizeText, topicNameProblem } from '@millrace/base'
+import { html, isoTime, listText, type Markup, namedCommand, sizeText, topicNameProblem } from '@millrace/base'
 import type { UndeleteReport } from '@millrace/client'
-import { namedCommand } from '@millrace/operations/internal'
 import { changePanel } from '../change-panel.ts'
 import { isFailure } from '../failures.ts'
 import { buildUrl, type Change, PageError, type PageRequest } from '../page.ts'

@@ -1,6 +1,5 @@
-import { ErrorCode, html, type Markup } from '@millrace/base'
+import { ErrorCode, html, type Markup, optionText } from '@millrace/base'
 import { BatchError, KafkaError } from '@millrace/client'
-import { optionText } from '@millrace/operations/internal'
 import { isFailure } from '../failures.ts'
 import type { PageRequest } from '../page.ts'
 

@@ -1,6 +1,5 @@
-import { MillraceError, pluralize } from '@millrace/base'
+import { MillraceError, namedCommand, pluralize } from '@millrace/base'
 import type { Admin, ScramMechanism } from '@millrace/client'
-import { namedCommand } from '../../commands.ts'
 import { LONG_TIMEOUT } from '../../cluster-view.ts'
 import type { ClusterFile, Secret } from '../file/cluster-file.ts'
 import { hasPrefix } from '../file/names.ts'

@@ -1,6 +1,5 @@
-import { commandText, pluralize, countText, html, type Markup } from '@millrace/base'
+import { commandText, countText, html, type Markup, namedCommand, pluralize } from '@millrace/base'
 import type { NewTopic } from '@millrace/client'
-import { namedCommand } from '@millrace/operations/internal'
 import { changePanel } from '../../change-panel.ts'
 import { rejectionReason } from '../../failures.ts'
 import { selectOptions } from '../../forms.ts'

@@ -1,6 +1,5 @@
-import { commandText, formatAddress, isoTime } from '@millrace/base'
+import { commandText, formatAddress, isoTime, namedCommand } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
-import { namedCommand } from '@millrace/operations/internal'
 import { type DecodedPart, type DecodedRecord, textOrBytes } from '@millrace/query'
 import { compactJson, shownValue } from './json-text.ts'
 

@@ -1,6 +1,13 @@
-import { countText, html, type Markup, type MarkupPart, momentText, formatTimeInput } from '@millrace/base'
+import {
+  countText,
+  formatTimeInput,
+  html,
+  type Markup,
+  type MarkupPart,
+  momentText,
+  namedCommand,
+} from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
-import { namedCommand } from '@millrace/operations/internal'
 import { type DecodedRecord, leaderNotes, RecordDecoder } from '@millrace/query'
 import { toProblem } from '../../failures.ts'
 import { renderNotes } from '../../result-notes.ts'

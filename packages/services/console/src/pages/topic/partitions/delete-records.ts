@@ -1,16 +1,16 @@
 import {
-  estimateRecords,
-  pluralize,
   countText,
+  estimateRecords,
+  formatTimeInput,
   html,
   type Markup,
   MillraceError,
+  namedCommand,
   parseTimeInput,
-  formatTimeInput,
+  pluralize,
 } from '@millrace/base'
 import type { Client, RecordDeletion } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
-import { namedCommand } from '@millrace/operations/internal'
 import { changePanel } from '../../change-panel.ts'
 import {
   buildUrl,

@@ -1,8 +1,7 @@
 import { EventEmitter, once } from 'node:events'
-import { ErrorCode, html, type Markup, pluralize, scheduleTopic } from '@millrace/base'
+import { ErrorCode, html, type Markup, namedCommand, pluralize, scheduleTopic } from '@millrace/base'
 import { type DeletionReport, KafkaError } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
-import { namedCommand } from '@millrace/operations/internal'
 import { changePanel } from '../../change-panel.ts'
 import {
   buildUrl,

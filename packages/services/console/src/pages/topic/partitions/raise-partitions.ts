@@ -1,7 +1,6 @@
-import { pluralize, countText, html, type Markup } from '@millrace/base'
+import { countText, html, type Markup, namedCommand, pluralize } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
 import { StreamsApplications } from '@millrace/operations'
-import { namedCommand } from '@millrace/operations/internal'
 import { changePanel } from '../../change-panel.ts'
 import { rejectionReason } from '../../failures.ts'
 import {

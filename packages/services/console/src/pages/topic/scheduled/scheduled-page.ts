@@ -4,12 +4,12 @@ import {
   html,
   type Markup,
   momentText,
+  namedCommand,
   pluralize,
   sizeText,
   timeText,
   undeliverableTopic,
 } from '@millrace/base'
-import { namedCommand } from '@millrace/operations/internal'
 import { isOverdue } from '@millrace/scheduler'
 import { lineChart } from '../../../charts/line-chart.ts'
 import { renderProgress } from '../../dead-letters/send-back-pane.ts'
