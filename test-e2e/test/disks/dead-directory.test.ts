@@ -52,10 +52,6 @@ describe.skipIf(missing !== null)(`a node with a log directory on a disk of its 
       60_000,
       async () => (await logDirs.describe()).every(({ replicas }) => replicas.every(({ moving }) => !moving)) || null,
     )
-    // The node removes a finished move from its list up to a second later, and would report it as failed until then.
-    await waitFor('the empty list of moves', 10_000, async () =>
-      readFileSync(join(node.data, 'replica-moves'), 'utf8').includes('"moves":[]') ? true : null,
-    )
     lost = PARTITIONS.filter((partition) => existsSync(join(more, `${TOPIC}-${partition}`)))
   })
 

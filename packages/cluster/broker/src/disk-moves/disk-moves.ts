@@ -242,9 +242,10 @@ export class DiskMoves implements LogDirMoves {
     this.running.delete(slot)
     this.balancer.postpone()
     this.tickSoon()
-    if (outcome.kind === 'moved') return partitionLogger.info(logFields(move), 'replica moved to another log directory')
     const wanted = moveList.get(slot.image)
     const isWanted = wanted?.directoryId === move.target.directoryId
+    if (isWanted && outcome.kind === 'moved') moveList.delete(wanted)
+    if (outcome.kind === 'moved') return partitionLogger.info(logFields(move), 'replica moved to another log directory')
     if (isWanted && outcome.kind === 'failed') return this.giveUp(slot, outcome.reason)
     if (isWanted) this.retryAtUs.set(wanted, world.clock.monotonicUs() + RETRY_US)
     partitionLogger.warn(logFields(move), `the move of a replica was interrupted: ${outcome.reason}`)
