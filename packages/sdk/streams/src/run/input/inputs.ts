@@ -8,7 +8,7 @@ import type { Placements } from '../partitions/placements.ts'
 import { isForeign, unreadPartition } from '../../task/merged-watermark.ts'
 import { OutageWatch, type OutageWatchDeps } from '../outage-watch.ts'
 
-/** How long a repartition topic is assumed to stay caught up after a check. Its records have no order to others. */
+/** How long a repartition topic is assumed to stay caught up after a check, if its records have no order to others. */
 const CHECKED_MS = 100
 const RETRY_MS = 5
 
@@ -20,6 +20,8 @@ export interface InputsDeps extends OutageWatchDeps {
   readonly placements?: Pick<Placements, 'check'>
   readonly shared?: { readonly readers: SharedReaders }
   readonly progress?: { readonly topicIds: Readonly<Record<string, string>> }
+  /** For each repartition topic that is a side of a stream-table join, its `UpstreamWait`. */
+  readonly upstream?: ReadonlyMap<string, { writtenBy(time: number): number }>
 }
 
 /** The partitions that a task reads of one topic. */
@@ -186,9 +188,13 @@ export class Inputs {
   /** Whether all partitions but those of `heads` are fetched as of a time. If not, requests their end offsets. */
   private haveRead(time: number, heads: readonly ConsumedRecord[]): boolean {
     for (const input of this.all) {
-      if (input.isFull || input.readAsOf > time || heads.includes(input.head as ConsumedRecord)) continue
-      if (this.repartitions.has(input.topic) && input.readAsOf > this.deps.world.now() - CHECKED_MS) continue
-      void this.fetchEndOffsets()
+      const { topic, head, isFull, readAsOf } = input
+      if (isFull || heads.includes(head as ConsumedRecord)) continue
+      const upstream = this.deps.upstream?.get(topic)
+      const needed = upstream !== undefined && readAsOf > time ? upstream.writtenBy(time) : time
+      if (readAsOf > needed) continue
+      if (!upstream && this.repartitions.has(topic) && readAsOf > this.deps.world.now() - CHECKED_MS) continue
+      if (needed < Infinity) void this.fetchEndOffsets()
       return false
     }
     return true

@@ -24,6 +24,7 @@ import {
 } from '../../graph/placement.ts'
 import { changelogTopic, type Topology } from '../../graph/topology.ts'
 import { readCommitMetadata } from '../resume/offset-metadata.ts'
+import { feedsLookup } from '../tasks/lookup-order.ts'
 import { findSizes } from '../topics.ts'
 import { isRunning, storedVersion } from '../versions/stored-topology.ts'
 import { countPartitions, knownCounts, type Plan, START_AGAIN } from './counts.ts'
@@ -80,8 +81,12 @@ async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
     const isOrdered = inputsOfGroup(group).some(
       ({ topic, partitioner }) => partitioner === undefined && lineage.dependsOnPartitionOrder(topic),
     )
+    // A join behind a repartition topic needs the records in the order of their times, which only one writer keeps.
+    const isJoined =
+      inputsOfGroup(group).every(({ topic, partitioner }) => !partitioner && !placementOf(stored, topic)?.partitioner) &&
+      inputsOfGroup(group).some(({ topic }) => feedsLookup(topology, topic))
     const limit = Math.min(
-      isOrdered && !changelogs.some((topic) => sizes.has(topic)) ? 1 : Infinity,
+      (isOrdered || isJoined) && !changelogs.some((topic) => sizes.has(topic)) ? 1 : Infinity,
       ...[...topicsOf(group), ...changelogs].flatMap((own) => counts.get(own) ?? sizes.get(own) ?? []),
     )
     const members = placedSources(topology, group, limit).map((source) => ({
@@ -110,6 +115,7 @@ function placedGroups(topology: Topology, lineage: Lineage, stored: TopicPlaceme
       keyed.every((group) => !topicsOf(group).includes(source.topic)) &&
       // An input keeps its placement, because its tasks are at different offsets in each partition.
       (lineage.dependsOnOrder(source.topic) ||
+        feedsLookup(topology, source.topic) ||
         (source.partitioner ?? placementOf(stored, source.topic)?.partitioner) !== undefined),
   )
   return [...keyed, ...others.map((source) => ({ sources: [source], steps: [], storing: [] }))]

@@ -25,7 +25,9 @@ import { prepareSchemas } from '../versions/schema-check.ts'
 import { rereadTables, tableSchemas } from '../versions/table-schemas.ts'
 import type { PartitionCounts } from '../partitions/counts.ts'
 import { countTasks } from '../topics.ts'
+import { awaitedSources, LookupOrder } from './lookup-order.ts'
 import { Turn } from './turn.ts'
+import { UpstreamWait } from './upstream-wait.ts'
 import { WrittenTopics } from '../commit/written-topics.ts'
 import { nextTurn, type World } from '../world.ts'
 
@@ -103,6 +105,8 @@ export class TaskLoop implements Disposable {
   private readonly deps: LoopDeps
   private readonly task: Task
   private readonly inputs: Inputs
+  private readonly lookups: LookupOrder | null
+  private readonly disposed = new AbortController()
   private readonly written: WrittenTopics
   private readonly markers: MarkerWriter
   private readonly failures: Failures
@@ -169,7 +173,13 @@ export class TaskLoop implements Disposable {
       times: progress.times,
       adopting: progress.adopting,
     })
-    this.inputs = new Inputs(deps, progress.offsets, idleMs / 2)
+    this.inputs = new Inputs({ ...deps, upstream: this.upstreamWaits() }, progress.offsets, idleMs / 2)
+    this.lookups = LookupOrder.create({
+      ...deps,
+      limits: (topic) => written.limits(topic),
+      now: () => this.wallClock,
+      watermark: (topic) => this.task.eventTimes().get(topic) ?? -Infinity,
+    })
     this.committed = deps.mustCommit === true ? '' : positionText(progress.offsets, progress.adopting ?? [])
     this.progress = progress
   }
@@ -226,6 +236,7 @@ export class TaskLoop implements Disposable {
 
   /** Closes the consumers, and ignores the results of pending calls. */
   [Symbol.dispose](): void {
+    this.disposed.abort()
     this.inputs.close()
     this.task.end()
   }
@@ -340,8 +351,9 @@ export class TaskLoop implements Disposable {
       if (this.task.hasDue || this.task.pending.isFull) return true
       const heads = this.inputs.heads()
       if (this.prepare !== null) for (const head of heads) await this.prepare(head)
-      const record = this.task.first(heads)
-      if (record === undefined) return this.task.hasDue
+      const first = this.task.first(heads)
+      if (first === undefined) return this.task.hasDue
+      const record = this.lookups?.next(first, heads) ?? first
       this.inputs.consume(record)
       const isOwn = !isForeign(record)
       if (!client.isTracing || !isOwn) this.task.process(record)
@@ -433,6 +445,15 @@ export class TaskLoop implements Disposable {
     await pending.settled()
   }
 
+  private upstreamWaits(): Map<string, UpstreamWait> {
+    const { topology, subTopology, placements, shared, settings } = this.deps
+    if (placements === undefined || shared === undefined) return new Map()
+    const events = { signal: this.disposed.signal, changed: () => this.inputs.changed() }
+    const deps = { ...this.deps, ...shared, ...events, placements, log: settings.log }
+    const awaited = awaitedSources(topology, subTopology)
+    return new Map(Array.from(awaited, ([topic, sources]) => [topic, new UpstreamWait(deps, sources)]))
+  }
+
   private host(): TaskHost {
     const { state, global, subTopology } = this.deps
     const withHeaders = new Set(subTopology.stores.flatMap(({ name, keepsHeaders }) => (keepsHeaders ? name : [])))
@@ -457,7 +478,7 @@ export class TaskLoop implements Disposable {
   }
 
   private send(record: OutputRecord): void {
-    this.records.push(this.commitRecords.ofResult(record))
+    this.records.push(this.commitRecords.ofResult(this.lookups?.withWriteTime(record) ?? record))
     this.bytes += record.value?.length ?? 0
   }
 }

@@ -1,0 +1,132 @@
+import { isRetriable, type Logger } from '@millrace/base'
+import type { Client, TopicPartition } from '@millrace/client'
+import { sleep } from '@millrace/client/internal'
+import type { SourceNode } from '../../graph/node.ts'
+import type { SharedReaders } from '../input/shared-readers.ts'
+import type { PartitionCounts } from '../partitions/counts.ts'
+import type { GroupOffsets } from '../partitions/group-offsets.ts'
+import type { Placements } from '../partitions/placements.ts'
+import type { World } from '../world.ts'
+
+/** A wait that has lasted this long polls only this often. */
+const SLOW_MS = 1_000
+
+export interface UpstreamWaitDeps {
+  readonly world: World
+  readonly client: Client
+  readonly counts: PartitionCounts
+  readonly placements: Pick<Placements, 'size'>
+  readonly readers: Pick<SharedReaders, 'endOffsets'>
+  readonly offsets: Pick<GroupOffsets, 'poll'>
+  readonly log: Logger
+  /** After this long without an upstream commit, the task warns. */
+  readonly idleMs: number
+  /** Ends the wait. */
+  readonly signal: AbortSignal
+  /** Called when `writtenBy` may have another result. */
+  readonly changed: () => void
+}
+
+/**
+ * Finds out when a repartition topic has the results of all input records that were written before a time. A task
+ * commits its offsets after its results, so that is when the group's offsets have reached the end offsets: first those
+ * of the inputs, and then those of each repartition topic in between.
+ */
+export class UpstreamWait {
+  private readonly deps: UpstreamWaitDeps
+  private readonly stages: readonly (readonly TopicPartition[])[]
+  /** The end offset of each partition at the last check. A check whose ends are the same needs no commits. */
+  private readonly reached = new Map<TopicPartition, number>()
+  /** When the last complete check began. */
+  private checkedAt = -Infinity
+  /** When the commits were seen that completed that check. */
+  private committedAt = -Infinity
+  private isChecking = false
+  private failure: { readonly error: unknown } | null = null
+
+  /** `upstream` has the sources that feed the topic, in topological order. */
+  constructor(deps: UpstreamWaitDeps, upstream: readonly SourceNode[]) {
+    const { counts, placements } = deps
+    const stages = Map.groupBy(upstream, ({ role, topic }) => (role === 'repartition' ? topic : ''))
+    const partitionsOf = (topic: string): TopicPartition[] => {
+      const length = stages.has(topic) ? (counts.get(topic) ?? 0) : placements.size(topic)
+      return Array.from({ length }, (_, partition) => ({ topic, partition }))
+    }
+    this.deps = deps
+    this.stages = Array.from(stages.values(), (all) => [...new Set(all.map(({ topic }) => topic))].flatMap(partitionsOf))
+  }
+
+  /**
+   * Returns a time by which the topic had the results of all records that were written before `time`. While that is
+   * unknown, it returns Infinity, and checks in the background.
+   */
+  writtenBy(time: number): number {
+    if (this.failure !== null) throw this.failure.error
+    if (time < this.checkedAt) return this.committedAt
+    if (!this.isChecking) void this.check()
+    return Infinity
+  }
+
+  private async check(): Promise<void> {
+    const { world, signal, changed } = this.deps
+    const startedAt = world.now()
+    this.isChecking = true
+    try {
+      for (const partitions of this.stages) await this.awaitCommits(partitions)
+      this.checkedAt = startedAt
+    } catch (error) {
+      if (isRetriable(error)) await sleep(world, SLOW_MS, signal)
+      else if (!signal.aborted) this.failure = { error }
+    }
+    this.isChecking = signal.aborted
+    changed()
+  }
+
+  /** Resolves when the group's offsets have reached the present end offsets of partitions. */
+  private async awaitCommits(partitions: readonly TopicPartition[]): Promise<void> {
+    const { world, readers, offsets, log, idleMs, signal } = this.deps
+    const latest = await readers.endOffsets(partitions)
+    const ends = new Map(partitions.map((partition, at) => [partition, latest[at] ?? Infinity]))
+    for (const [partition, end] of ends) if (this.reached.get(partition) === end) ends.delete(partition)
+    const startedAt = world.now()
+    let [position, warnAt] = ['', Infinity]
+    while (ends.size > 0) {
+      if (world.now() - startedAt > SLOW_MS) await this.pause(ends)
+      signal.throwIfAborted()
+      const commits = new Map((await offsets.poll()).map((commit) => [nameOf(commit), commit.offset]))
+      const offsetOf = (partition: TopicPartition): number => commits.get(nameOf(partition)) ?? 0
+      for (const [partition, end] of ends) if (offsetOf(partition) >= end) this.reach(ends, partition)
+      const lagging = Array.from(ends.keys(), (partition) => ({ ...partition, offset: offsetOf(partition) }))
+      if (JSON.stringify(lagging) !== position) [position, warnAt] = [JSON.stringify(lagging), world.now() + idleMs]
+      else if (world.now() >= warnAt) {
+        warnAt = Infinity
+        log.warn({ ...lagging[0] }, 'a join waits for the task that processes earlier records of this partition')
+      }
+    }
+  }
+
+  /** Sleeps, and then gives up the records that no longer exist, because no task will commit their offsets. */
+  private async pause(ends: Map<TopicPartition, number>): Promise<void> {
+    const { world, client, signal } = this.deps
+    await sleep(world, SLOW_MS, signal)
+    signal.throwIfAborted()
+    const partitions = [...ends.keys()]
+    const earliest = await client.admin.partitionOffsets(partitions, 'earliest')
+    const latest = await client.admin.partitionOffsets(partitions, 'latest')
+    for (const [at, partition] of partitions.entries()) {
+      const end = Math.min(ends.get(partition) as number, latest[at] ?? Infinity)
+      ends.set(partition, end)
+      if ((earliest[at] ?? 0) >= end) this.reach(ends, partition)
+    }
+  }
+
+  private reach(ends: Map<TopicPartition, number>, partition: TopicPartition): void {
+    this.reached.set(partition, ends.get(partition) as number)
+    this.committedAt = this.deps.world.now()
+    ends.delete(partition)
+  }
+}
+
+function nameOf({ topic, partition }: TopicPartition): string {
+  return `${topic} ${partition}`
+}
