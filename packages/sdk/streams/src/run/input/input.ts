@@ -1,6 +1,6 @@
 import type { Client, ConsumedRecord } from '@millrace/client'
 import type { Start, TaskOffsets } from '../resume/offset-metadata.ts'
-import type { MergeOrder } from './merge-order.ts'
+import type { Fetched, MergeOrder } from './merge-order.ts'
 
 export interface InputPosition {
   readonly topic: string
@@ -30,8 +30,8 @@ export interface Feed {
   next(): Promise<readonly ConsumedRecord[] | undefined>
   /** Returns the offset after the delivered records and the transaction markers that follow them, if it is known. */
   position(): number | undefined
-  /** Returns how much was fetched for the last batch, if that is more than its records. */
-  lastBytes?(): number
+  /** Returns what was fetched for the last batch, if that is more than its records. */
+  lastFetched?(): Fetched | undefined
   close(): void
 }
 
@@ -175,7 +175,7 @@ export class Input {
     this.state = 'decoding keys'
     const arrivedAt = now()
     await check?.(records)
-    order?.add(records, await order.keysOf(records), this.feed.lastBytes?.())
+    order?.add(records, await order.keysOf(records), this.feed.lastFetched?.())
     this.batches.push({ records, arrivedAt })
     this.fetched = (records.at(-1) as ConsumedRecord).offset + 1
     this.read()

@@ -33,15 +33,25 @@ interface Queue {
   last: Entry | undefined
   /** How much of the partition was added. */
   position: number
+  /** The fetched batches from that of `first` on, with the records of all tasks. */
+  readonly fetched: (readonly ConsumedRecord[])[]
+  /** The median timestamp in the lookahead, and the offset at which it is computed again. */
+  median?: { readonly timestamp: number; readonly until: number }
 }
 
-export function sizeOf(records: readonly ConsumedRecord[]): number {
+/** A batch as it was fetched, with its approximate memory. */
+export interface Fetched {
+  readonly records: readonly ConsumedRecord[]
+  readonly bytes: number
+}
+
+export function withSize(records: readonly ConsumedRecord[]): Fetched {
   let bytes = 0
   for (const { key, value, headers } of records) {
     bytes += RECORD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
     for (const header of headers) bytes += header.value?.length ?? 0
   }
-  return bytes
+  return { records, bytes }
 }
 
 /** The fetched records of all partitions of a topic. */
@@ -54,7 +64,7 @@ export class MergeOrder {
 
   constructor({ nodes }: Pick<Topology, 'nodes'>, topic: string, partitions: number) {
     this.source = nodes.find((node) => node.kind === 'source' && node.topic === topic) as SourceNode
-    this.queues = Array.from({ length: partitions }, () => ({ first: undefined, last: undefined, position: 0 }))
+    this.queues = Array.from({ length: partitions }, () => ({ first: undefined, last: undefined, position: 0, fetched: [] }))
     this.lookaheadBytes = Math.min(LOOKAHEAD_BYTES.partition, LOOKAHEAD_BYTES.topic / partitions)
   }
 
@@ -63,10 +73,11 @@ export class MergeOrder {
     return encodeKeys(this.source, canonicalEncoding(this.source.key), records)
   }
 
-  /** Appends a batch of one partition, for which `bytes` were fetched. */
-  add(records: readonly ConsumedRecord[], keys: readonly (Uint8Array | null)[], bytes = sizeOf(records)): void {
+  /** Appends the task's records of a batch of one partition. */
+  add(records: readonly ConsumedRecord[], keys: readonly (Uint8Array | null)[], batch = withSize(records)): void {
+    const queue = this.queues[(records[0] as ConsumedRecord).partition] as Queue
+    queue.fetched.push(batch.records)
     for (const [at, record] of records.entries()) {
-      const queue = this.queues[record.partition] as Queue
       const key = keys[at] ? latin1(keys[at]) : null
       const rivals = key === null ? [] : getOrInsert(this.keys, key, () => [])
       const { position } = queue
@@ -90,7 +101,7 @@ export class MergeOrder {
       else queue.last.next = entry
       queue.last = entry
       if (!isForeign(record)) this.ownCount++
-      queue.position += bytes / records.length
+      queue.position += batch.bytes / records.length
     }
   }
 
@@ -116,9 +127,10 @@ export class MergeOrder {
     for (const { first: entry } of this.queues) {
       if (entry === undefined) continue
       const { record, rivals } = entry
+      const timestamp = isForeign(record) ? -Infinity : this.timestampOf(record)
       // A timestamp far in the future would block the rest of its partition.
-      const time = isForeign(record) || record.timestamp > now + MAX_AHEAD_MS ? -Infinity : record.timestamp
-      const isFree = rivals.length === 1 || !rivals.some((rival) => precedes(rival.record, record))
+      const time = timestamp > now + MAX_AHEAD_MS ? -Infinity : timestamp
+      const isFree = rivals.length === 1 || !rivals.some((rival) => precedes(rival.record, timestamp, record.partition))
       if (isFree === isBestFree ? time >= bestTime : isBestFree) continue
       best = record
       bestTime = time
@@ -133,6 +145,7 @@ export class MergeOrder {
     const entry = queue.first as Entry
     const { rivals, key, next, nextOfKey } = entry
     if (!isForeign(entry.record)) this.ownCount--
+    if (entry.record.offset === queue.fetched[0]?.at(-1)?.offset) queue.fetched.shift()
     queue.first = next
     if (next === undefined) queue.last = undefined
     if (nextOfKey !== undefined) {
@@ -141,8 +154,24 @@ export class MergeOrder {
     } else if (rivals.length > 1) rivals.splice(rivals.indexOf(entry), 1)
     else if (key !== null) this.keys.delete(key)
   }
+
+  /**
+   * A partition's next record was written before those behind it. If most of them are older, its clock was fast, and
+   * waiting for its timestamp would let other partitions overtake the keys beyond the lookahead. It thus counts as no
+   * newer than their median. Their minimum would let one slow clock pull the records before it ahead.
+   */
+  private timestampOf({ partition, offset, timestamp }: ConsumedRecord): number {
+    if (!this.isFull(partition)) return timestamp
+    const queue = this.queues[partition] as Queue
+    if (queue.median === undefined || offset >= queue.median.until) {
+      const behind = ([] as ConsumedRecord[]).concat(...queue.fetched).filter((other) => other.offset > offset)
+      const sorted = behind.map((other) => other.timestamp).toSorted((a, b) => a - b)
+      queue.median = { timestamp: sorted[behind.length >> 1] ?? Infinity, until: behind[behind.length >> 2]?.offset ?? 0 }
+    }
+    return Math.min(timestamp, queue.median.timestamp)
+  }
 }
 
-function precedes(a: ConsumedRecord, b: ConsumedRecord): boolean {
-  return a.timestamp < b.timestamp || (a.timestamp === b.timestamp && a.partition < b.partition)
+function precedes(record: ConsumedRecord, timestamp: number, partition: number): boolean {
+  return record.timestamp < timestamp || (record.timestamp === timestamp && record.partition < partition)
 }

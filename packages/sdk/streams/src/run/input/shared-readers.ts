@@ -7,7 +7,7 @@ import type { ForeignRecord } from '../../task/merged-watermark.ts'
 import { coalesce } from '../coalesce.ts'
 import type { World } from '../world.ts'
 import { type Feed, type InputPosition, openFeed } from './input.ts'
-import { sizeOf } from './merge-order.ts'
+import { type Fetched, withSize } from './merge-order.ts'
 
 /** How much the readers of all partitions of a topic keep for slower tasks. Each keeps at least one batch. */
 const WINDOW_BYTES = 32 << 20
@@ -24,9 +24,8 @@ export interface SharedReadersDeps {
   readonly windowBytes?: number
 }
 
-interface Batch {
+interface Batch extends Fetched {
   readonly end: number
-  readonly bytes: number
   readonly byTask: ReadonlyMap<number, readonly ConsumedRecord[]>
   /** Stands for the records of other tasks, so that each task's offset and watermark reach the end of the batch. */
   readonly foreign: ForeignRecord
@@ -52,7 +51,7 @@ export class SharedReaders {
     const readers = getOrInsert(this.readers, `${topicId} ${position.partition}`, () => new Set())
     const cursor = { offset: position.offset }
     let [reader, isClosed]: [Reader | undefined, boolean] = [undefined, false]
-    let lastBytes = 0
+    let batch: Batch | undefined
     const leave = (): unknown => reader?.leave(cursor) === 0 && readers.delete(reader)
     return {
       next: async () => {
@@ -62,16 +61,15 @@ export class SharedReaders {
         if (covering !== reader) leave()
         reader = covering ?? new Reader(this.deps, { ...position, offset }, size)
         readers.add(reader)
-        const batch = await reader.batchAt(cursor)
+        batch = await reader.batchAt(cursor)
         if (batch === undefined) return undefined
         cursor.offset = batch.end
-        lastBytes = batch.bytes
         const own = batch.byTask.get(task) ?? []
         const records = (own[0]?.offset ?? offset) < offset ? own.filter((record) => record.offset >= offset) : own
         return records.at(-1)?.offset === batch.end - 1 ? records : [...records, batch.foreign]
       },
       position: () => reader?.positionAfter(cursor.offset),
-      lastBytes: () => lastBytes,
+      lastFetched: () => batch,
       close: () => {
         isClosed = true
         leave()
@@ -172,9 +170,8 @@ function divide(records: readonly ConsumedRecord[], tasks: readonly number[], no
     const { value, timestamp } = record
     if (value !== null && timestamp >= (latest?.timestamp ?? -1) && isPlausible(timestamp, now)) latest = record
   }
-  const bytes = sizeOf(records)
   const { topic, partition, offset } = records.at(-1) as ConsumedRecord
   const { value = null, timestamp = -1, headers = [] } = latest ?? {}
   const foreign = { topic, partition, offset, key: null, value, timestamp, headers, isForeign: true } as const
-  return { end: offset + 1, bytes, byTask: Map.groupBy(records, (_, at) => tasks[at] as number), foreign }
+  return { ...withSize(records), end: offset + 1, byTask: Map.groupBy(records, (_, at) => tasks[at] as number), foreign }
 }

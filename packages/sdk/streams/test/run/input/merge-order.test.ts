@@ -50,3 +50,55 @@ it('follows the partitions if the timestamps of keys contradict them', () => {
     ]),
   ).toEqual([2, 3, 0, 1])
 })
+
+/** Merges partitions that are longer than the lookahead, and returns the records whose key has several. */
+function mergeBacklog(partitions: readonly (readonly (readonly [key: string, timestamp: number])[])[]): string[] {
+  const app = streams('app')
+  app.stream('events')
+  const order = new MergeOrder(app.topology(), 'events', partitions.length)
+  const value = Buffer.alloc(10_000)
+  const unread = partitions.map((all, partition) =>
+    all.map(([key, timestamp], offset): ConsumedRecord => {
+      return { topic: 'events', partition, offset, key: key ? Buffer.from(key) : null, value, timestamp, headers: [] }
+    }),
+  )
+  const merged: string[] = []
+  for (;;) {
+    for (const [partition, records] of unread.entries())
+      while (records.length > 0 && !order.isFull(partition)) {
+        const batch = records.splice(0, 7)
+        order.add(
+          batch,
+          batch.map(({ key }) => key),
+        )
+      }
+    const record = order.first(NOW)
+    if (record === undefined) return merged
+    order.shift(record.partition)
+    if (record.key !== null) merged.push(`${Buffer.from(record.key).toString()}${record.partition}`)
+  }
+}
+
+const NOW = 10_000_000
+const WRONG_MS = 1_800_000
+
+/** Returns records without keys, a millisecond apart. Every `nth` has a clock that is wrong by `wrongMs`. */
+function filler(from: number, length: number, { nth = Infinity, wrongMs = 0 } = {}): (readonly [string, number])[] {
+  return Array.from({ length }, (_, at) => ['', from + at + ((at + 1) % nth === 0 ? wrongMs : 0)])
+}
+
+it.each([300, 4])('a fast clock in every %ith record does not hold back the keys beyond the lookahead', (nth) => {
+  const fast = [['', NOW + WRONG_MS] as const, ...filler(NOW, 300, { nth, wrongMs: WRONG_MS })]
+  expect(mergeBacklog([[...fast, ['k', NOW + 300]], [['k', NOW + 301]]])).toEqual(['k0', 'k1'])
+})
+
+it('a record from a fast clock does not wait for a later record of its own key', () => {
+  const first = [['x', NOW + WRONG_MS] as const, ...filler(NOW, 300), ['k', NOW + 300] as const]
+  const second = [['k', NOW + 301] as const, ['x', NOW + 302] as const]
+  expect(mergeBacklog([first, second])).toEqual(['x0', 'k0', 'k1', 'x1'])
+})
+
+it.each([50, 4])('a slow clock in every %ith record does not let the records before it overtake', (nth) => {
+  const slow = [['k', NOW + 301] as const, ...filler(NOW + 302, 300, { nth, wrongMs: -WRONG_MS })]
+  expect(mergeBacklog([slow, [...filler(NOW, 300), ['k', NOW + 300]]])).toEqual(['k1', 'k0'])
+})
