@@ -7,10 +7,10 @@ import type { Topology } from '../../graph/topology.ts'
 import type { Placements } from '../partitions/placements.ts'
 import { isForeign, unreadPartition } from '../../task/merged-watermark.ts'
 import { OutageWatch, type OutageWatchDeps } from '../outage-watch.ts'
+import type { UpstreamWait } from '../tasks/upstream-wait.ts'
 
-/** How long a repartition topic is assumed to stay caught up after a check, if its records have no order to others. */
-const CHECKED_MS = 100
-const RETRY_MS = 5
+/** The pause after a check of the end offsets. It is longer while an open transaction hides records. */
+const PAUSE_MS = { usual: 5, held: 100 }
 
 export interface InputsDeps extends OutageWatchDeps {
   readonly client: Client
@@ -20,8 +20,7 @@ export interface InputsDeps extends OutageWatchDeps {
   readonly placements?: Pick<Placements, 'check'>
   readonly shared?: { readonly readers: SharedReaders }
   readonly progress?: { readonly topicIds: Readonly<Record<string, string>> }
-  /** For each repartition topic that is a side of a stream-table join, its `UpstreamWait`. */
-  readonly upstream?: ReadonlyMap<string, { writtenBy(time: number): number }>
+  readonly upstream?: ReadonlyMap<string, UpstreamWait>
 }
 
 /** The partitions that a task reads of one topic. */
@@ -39,7 +38,6 @@ export class Inputs {
   private readonly deps: InputsDeps
   private readonly topics: readonly TopicInputs[]
   private readonly all: readonly Input[]
-  private readonly repartitions: ReadonlySet<string>
   private readonly outage: OutageWatch
   private readonly idleMs: number
   private readonly createdAt: number
@@ -59,9 +57,6 @@ export class Inputs {
     this.createdAt = world.now()
     this.startedAt = world.wallMs() - this.createdAt
     this.idleMs = idleMs
-    this.repartitions = new Set(
-      topology.nodes.flatMap((node) => (node.kind === 'source' && node.role === 'repartition' ? node.topic : [])),
-    )
     const events = { changed: () => this.changed(), failed: (error: unknown) => this.fail(error) }
     this.topics = positions.map((start) => {
       const { topic, partition: task, merged } = start
@@ -187,13 +182,10 @@ export class Inputs {
 
   /** Whether all partitions but those of `heads` are fetched as of a time. If not, requests their end offsets. */
   private haveRead(time: number, heads: readonly ConsumedRecord[]): boolean {
-    for (const input of this.all) {
-      const { topic, head, isFull, readAsOf } = input
+    for (const { topic, head, isFull, readAsOf } of this.all) {
       if (isFull || heads.includes(head as ConsumedRecord)) continue
-      const upstream = this.deps.upstream?.get(topic)
-      const needed = upstream !== undefined && readAsOf > time ? upstream.writtenBy(time) : time
+      const needed = this.deps.upstream?.get(topic)?.(time, readAsOf) ?? time
       if (readAsOf > needed) continue
-      if (!upstream && this.repartitions.has(topic) && readAsOf > this.deps.world.now() - CHECKED_MS) continue
       if (needed < Infinity) void this.fetchEndOffsets()
       return false
     }
@@ -233,7 +225,7 @@ export class Inputs {
       for (const input of held) if (input.isMerged) this.warnOfWait(input)
       const overdue = held.filter(({ isMerged }) => !isMerged)
       const stable = overdue.length > 0 ? await client.admin.partitionOffsets(partitions, 'last-stable') : []
-      world.after(held.length > 0 ? CHECKED_MS : RETRY_MS, () => {
+      world.after(held.length > 0 ? PAUSE_MS.held : PAUSE_MS.usual, () => {
         for (const [at, input] of this.all.entries()) {
           const end = ends[at]
           input.skipMarkers()

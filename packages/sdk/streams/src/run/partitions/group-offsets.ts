@@ -1,7 +1,5 @@
 import { getOrInsert } from '@millrace/base'
 import type { Client, NewOffset } from '@millrace/client'
-import { sleep } from '@millrace/client/internal'
-import { coalesce } from '../coalesce.ts'
 import type { InputPosition } from '../input/input.ts'
 import { readCommitMetadata, type TaskOffsets } from '../resume/offset-metadata.ts'
 import type { Progress } from '../resume/progress.ts'
@@ -16,7 +14,7 @@ export function groupOffsetsMs({ commitMs }: { readonly commitMs: number }): num
 }
 
 export interface GroupOffsetsDeps {
-  readonly world: World
+  readonly world: Pick<World, 'now'>
   readonly client: Client
   readonly application: string
   /** How often the offsets of other workers are read while they hold back the group's. */
@@ -28,11 +26,6 @@ export interface GroupOffsetsDeps {
  * date, which only keeps the group's offsets lower for a while.
  */
 export class GroupOffsets {
-  /** Fetches the group's offsets after a short pause. The tasks that wait for them share the request. */
-  readonly poll = coalesce(async () => {
-    await sleep(this.deps.world, this.deps.intervalMs / 10)
-    return this.deps.client.admin.groups.offsets(this.deps.application)
-  })
   private readonly deps: GroupOffsetsDeps
   /** The last known commit of each task, by the ID of the topic. */
   private readonly topics = new Map<string, { readonly tasks: Map<number, TaskOffsets>; readAt: number }>()

@@ -25,9 +25,9 @@ import { prepareSchemas } from '../versions/schema-check.ts'
 import { rereadTables, tableSchemas } from '../versions/table-schemas.ts'
 import type { PartitionCounts } from '../partitions/counts.ts'
 import { countTasks } from '../topics.ts'
-import { awaitedSources, LookupOrder } from './lookup-order.ts'
+import { LookupOrder } from './lookup-order.ts'
 import { Turn } from './turn.ts'
-import { UpstreamWait } from './upstream-wait.ts'
+import { upstreamWaits } from './upstream-wait.ts'
 import { WrittenTopics } from '../commit/written-topics.ts'
 import { nextTurn, type World } from '../world.ts'
 
@@ -173,7 +173,8 @@ export class TaskLoop implements Disposable {
       times: progress.times,
       adopting: progress.adopting,
     })
-    this.inputs = new Inputs({ ...deps, upstream: this.upstreamWaits() }, progress.offsets, idleMs / 2)
+    const upstream = upstreamWaits(deps, { signal: this.disposed.signal, changed: () => this.inputs.changed() })
+    this.inputs = new Inputs({ ...deps, upstream }, progress.offsets, idleMs / 2)
     this.lookups = LookupOrder.create({
       ...deps,
       limits: (topic) => written.limits(topic),
@@ -443,15 +444,6 @@ export class TaskLoop implements Disposable {
     // Signal the inputs again, because the wait may have consumed the wake-up for a new record.
     if (hasWaited) this.inputs.changed()
     await pending.settled()
-  }
-
-  private upstreamWaits(): Map<string, UpstreamWait> {
-    const { topology, subTopology, placements, shared, settings } = this.deps
-    if (placements === undefined || shared === undefined) return new Map()
-    const events = { signal: this.disposed.signal, changed: () => this.inputs.changed() }
-    const deps = { ...this.deps, ...shared, ...events, placements, log: settings.log }
-    const awaited = awaitedSources(topology, subTopology)
-    return new Map(Array.from(awaited, ([topic, sources]) => [topic, new UpstreamWait(deps, sources)]))
   }
 
   private host(): TaskHost {

@@ -1,30 +1,78 @@
-import { isRetriable, type Logger } from '@millrace/base'
-import type { Client, TopicPartition } from '@millrace/client'
+// An empty repartition topic is not a complete one: its records may still be on their way through the upstream tasks.
+import { getOrInsert, isRetriable } from '@millrace/base'
+import type { Client, NewOffset, TopicPartition } from '@millrace/client'
 import { sleep } from '@millrace/client/internal'
 import type { SourceNode } from '../../graph/node.ts'
-import type { SharedReaders } from '../input/shared-readers.ts'
+import type { SubTopology, Topology } from '../../graph/topology.ts'
+import { coalesce } from '../coalesce.ts'
+import type { RunSettings } from '../options.ts'
 import type { PartitionCounts } from '../partitions/counts.ts'
-import type { GroupOffsets } from '../partitions/group-offsets.ts'
-import type { Placements } from '../partitions/placements.ts'
 import type { World } from '../world.ts'
+import { awaitedSources } from './lookup-order.ts'
 
+/** How long a repartition topic whose records have no order to others counts as caught up after a check. */
+const CHECKED_MS = 100
+const MAX_POLL_MS = 100
 /** A wait that has lasted this long polls only this often. */
 const SLOW_MS = 1_000
 
-export interface UpstreamWaitDeps {
+/**
+ * Returns the time as of which a task must have read a repartition topic before it processes a record that was written
+ * by `time`. That is Infinity while it is unknown. The task has read the topic as of `readAsOf` so far.
+ */
+export type UpstreamWait = (time: number, readAsOf: number) => number
+
+interface WorkerDeps {
   readonly world: World
   readonly client: Client
+  readonly topology: Topology
   readonly counts: PartitionCounts
-  readonly placements: Pick<Placements, 'size'>
-  readonly readers: Pick<SharedReaders, 'endOffsets'>
-  readonly offsets: Pick<GroupOffsets, 'poll'>
-  readonly log: Logger
-  /** After this long without an upstream commit, the task warns. */
+  readonly settings: Pick<RunSettings, 'log' | 'commitMs'>
+  /** After this long without an upstream commit, a task warns. */
   readonly idleMs: number
-  /** Ends the wait. */
+}
+
+/** What the tasks of a worker share. Without it, a task does not wait for others. */
+interface Shared {
+  readonly placements: { size(topic: string): number }
+  readonly shared: {
+    readonly readers: { endOffsets(partitions: readonly TopicPartition[]): Promise<readonly (number | null)[]> }
+  }
+}
+
+interface Events {
+  /** Ends the waits. */
   readonly signal: AbortSignal
-  /** Called when `writtenBy` may have another result. */
+  /** Called when a wait may have another result. */
   readonly changed: () => void
+}
+
+/** Returns the wait for each repartition topic that a task reads. */
+export function upstreamWaits(
+  deps: WorkerDeps & Partial<Shared> & { readonly subTopology: SubTopology },
+  events: Events,
+): Map<string, UpstreamWait> {
+  const { world, topology, subTopology, placements, shared } = deps
+  const awaited = awaitedSources(topology, subTopology)
+  const waitFor = (topic: string): UpstreamWait => {
+    const sources = awaited.get(topic)
+    if (!sources || !placements || !shared) return (time) => Math.min(time, world.now() - CHECKED_MS)
+    const commits = new UpstreamCommits({ ...deps, ...events, placements, shared }, sources)
+    // The task's own end offsets come first, so that one check covers all records up to them.
+    return (time, readAsOf) => (readAsOf > time ? commits.writtenBy(time) : time)
+  }
+  const repartitions = subTopology.sources.filter(({ role }) => role === 'repartition')
+  return new Map(repartitions.map(({ topic }) => [topic, waitFor(topic)]))
+}
+
+/** The poll of each worker, which all its waiting tasks share. */
+const polls = new WeakMap<Shared['shared'], () => Promise<readonly NewOffset[]>>()
+
+/** Fetches the group's offsets, at most twice in a commit interval. */
+function pollOffsets({ world, client, topology, settings, shared }: WorkerDeps & Shared): Promise<readonly NewOffset[]> {
+  const pauseMs = Math.min(settings.commitMs / 2, MAX_POLL_MS)
+  const fetch = () => sleep(world, pauseMs).then(() => client.admin.groups.offsets(topology.name))
+  return getOrInsert(polls, shared, () => coalesce(fetch))()
 }
 
 /**
@@ -32,8 +80,8 @@ export interface UpstreamWaitDeps {
  * commits its offsets after its results, so that is when the group's offsets have reached the end offsets: first those
  * of the inputs, and then those of each repartition topic in between.
  */
-export class UpstreamWait {
-  private readonly deps: UpstreamWaitDeps
+class UpstreamCommits {
+  private readonly deps: WorkerDeps & Shared & Events
   private readonly stages: readonly (readonly TopicPartition[])[]
   /** The end offset of each partition at the last check. A check whose ends are the same needs no commits. */
   private readonly reached = new Map<TopicPartition, number>()
@@ -45,7 +93,7 @@ export class UpstreamWait {
   private failure: { readonly error: unknown } | null = null
 
   /** `upstream` has the sources that feed the topic, in topological order. */
-  constructor(deps: UpstreamWaitDeps, upstream: readonly SourceNode[]) {
+  constructor(deps: WorkerDeps & Shared & Events, upstream: readonly SourceNode[]) {
     const { counts, placements } = deps
     const stages = Map.groupBy(upstream, ({ role, topic }) => (role === 'repartition' ? topic : ''))
     const partitionsOf = (topic: string): TopicPartition[] => {
@@ -84,8 +132,8 @@ export class UpstreamWait {
 
   /** Resolves when the group's offsets have reached the present end offsets of partitions. */
   private async awaitCommits(partitions: readonly TopicPartition[]): Promise<void> {
-    const { world, readers, offsets, log, idleMs, signal } = this.deps
-    const latest = await readers.endOffsets(partitions)
+    const { world, shared, settings, idleMs, signal } = this.deps
+    const latest = await shared.readers.endOffsets(partitions)
     const ends = new Map(partitions.map((partition, at) => [partition, latest[at] ?? Infinity]))
     for (const [partition, end] of ends) if (this.reached.get(partition) === end) ends.delete(partition)
     const startedAt = world.now()
@@ -93,14 +141,14 @@ export class UpstreamWait {
     while (ends.size > 0) {
       if (world.now() - startedAt > SLOW_MS) await this.pause(ends)
       signal.throwIfAborted()
-      const commits = new Map((await offsets.poll()).map((commit) => [nameOf(commit), commit.offset]))
+      const commits = new Map((await pollOffsets(this.deps)).map((commit) => [nameOf(commit), commit.offset]))
       const offsetOf = (partition: TopicPartition): number => commits.get(nameOf(partition)) ?? 0
       for (const [partition, end] of ends) if (offsetOf(partition) >= end) this.reach(ends, partition)
       const lagging = Array.from(ends.keys(), (partition) => ({ ...partition, offset: offsetOf(partition) }))
       if (JSON.stringify(lagging) !== position) [position, warnAt] = [JSON.stringify(lagging), world.now() + idleMs]
       else if (world.now() >= warnAt) {
         warnAt = Infinity
-        log.warn({ ...lagging[0] }, 'a join waits for the task that processes earlier records of this partition')
+        settings.log.warn({ ...lagging[0] }, 'a join waits for the task that processes earlier records of this partition')
       }
     }
   }

@@ -5,7 +5,7 @@ import type { TestCluster } from '@millrace/testing'
 import { expect, it, vi } from 'vitest'
 import { LOG } from '../application.ts'
 import { each, expire, KEYS, placed, start } from '../partitions/counting.ts'
-import { startCluster } from '../workers.ts'
+import { startCluster, stateFolder } from '../workers.ts'
 
 const topics = { events: { partitions: 3 }, prices: { partitions: 3 }, out: {} }
 
@@ -116,7 +116,7 @@ it('waits for a task that is stuck, says so, and can stop meanwhile', async () =
   released.resolve()
   await closed
   expect(await cluster.records('out')).toEqual([])
-  await using _ = await start(cluster, joining({ prices: WAYS.repartition }))
+  await using _ = await start(cluster, joining({ prices: after(released.promise) }))
   expect(await joined(cluster, 1)).toEqual(each('a1'))
 })
 
@@ -154,9 +154,10 @@ it('does not wait for its own commits if a task repartitions records for itself'
 it("does not ask for the group's offsets while a repartitioned table stays the same", async () => {
   await using cluster = await startCluster({ topics })
   await write(cluster, '1a')
-  await using worker = await start(cluster, joining({ prices: WAYS.repartition }))
+  const app = joining({ prices: WAYS.repartition, options: { partitioner: 'murmur2' } })
+  await using _ = await app.run({ client: cluster.client, stateDir: await stateFolder(), log: LOG })
   await joined(cluster, 1)
-  using poll = vi.spyOn(worker['shared'].offsets, 'poll')
+  using poll = vi.spyOn(cluster.client.admin.groups, 'offsets')
   await write(cluster, 'bc')
   expect(await joined(cluster, 3)).toEqual(each('a1 b1 c1'))
   expect(poll).not.toHaveBeenCalled()
