@@ -6,7 +6,7 @@ import { Random } from '../../model/random.ts'
 import { MemoryDisk } from '../../run/memory-disk.ts'
 import { Fleet, type SchemaName, type Version } from './fleet.ts'
 import { drawPlan, type Plan, planAsText, valueSchemaOf } from './plan.ts'
-import { GLOBAL } from './steps.ts'
+import { findLookedUp, GLOBAL } from './steps.ts'
 import { isStream, PARTITIONERS, type Producer, SPELLINGS, Traffic } from './traffic.ts'
 import { awaitResults, compareResults, type VerdictOptions } from './verdict.ts'
 import type { WorkerProcess } from './worker-process.ts'
@@ -84,7 +84,7 @@ class Life {
     this.registry = schemaRegistry({ url: cluster.registry })
     this.options = options
     this.name = `law${seed}`
-    this.plan = drawPlan({ name: this.name, random, registry: this.registry, without: options.without ?? [] })
+    this.plan = drawPlan({ name: this.name, seed, random, registry: this.registry, without: options.without ?? [] })
     this.traffic = new Traffic(cluster, this.name, random, this.plan.producers)
   }
 
@@ -105,6 +105,7 @@ class Life {
       await this.settle()
       for (let left = ROUNDS; left > 0; left--) await this.round()
       if (plan.traits.includes('transactions')) await this.holdTransaction()
+      await this.changeRowsBetweenLookups()
       await this.finish()
     } catch (error) {
       report.violations.push(error instanceof Violation ? error.message : `${(error as Error).stack}`)
@@ -182,6 +183,16 @@ class Life {
     const producer = this.random.pick(this.traffic.streams)
     this.tell(`a transaction stays open in one partition of ${producer.topic}`)
     await this.traffic.sendInLongTransaction(producer)
+    await this.settle()
+  }
+
+  private async changeRowsBetweenLookups(): Promise<void> {
+    const table = this.plan.producers.find(({ topic }) => topic === findLookedUp(this.plan.steps))
+    if (table === undefined) return
+    if (this.random.chance(0.7)) for (const process of this.fleet.processes) await this.end(process)
+    this.tell(`the rows of ${table.topic} change between the records that look them up`)
+    await this.traffic.sendInTurns(table)
+    if (this.fleet.processes.length === 0) await this.startWorker()
     await this.settle()
   }
 

@@ -45,6 +45,7 @@ export interface Plan extends Pick<FleetOptions, 'steps' | 'lineages' | 'run'> {
 
 export interface PlanOptions {
   readonly name: string
+  readonly seed: number
   readonly random: Random
   readonly registry: SchemaRegistry
   /** The traits to leave out. */
@@ -52,9 +53,9 @@ export interface PlanOptions {
 }
 
 export function drawPlan(options: PlanOptions): Plan {
-  const { random, without } = options
+  const { seed, random, without } = options
   const traits = TRAITS.filter((trait) => random.chance(CHANCES[trait]) && !without.includes(trait))
-  const steps = drawSteps(random)
+  const steps = drawSteps(random, { movesTable: seed % 2 === 1 })
   const lineage = (schema: SchemaName): Lineage => drawLineage(options, schema, traits)
   const lineages = { key: lineage('key'), event: lineage('event'), row: lineage('row'), state: lineage('state') }
   const producers = drawProducers(options, { steps, lineages, traits })

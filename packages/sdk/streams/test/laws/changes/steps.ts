@@ -53,6 +53,8 @@ export interface Step {
   readonly streams: readonly StreamTopic[]
   readonly via: 'its key' | 'keyBy' | 'repartition'
   readonly join: 'inner' | 'left'
+  /** Whether a stream-table join gets its table through a repartition topic. */
+  readonly movesTable: boolean
 }
 
 /** What a step is built from. */
@@ -154,10 +156,18 @@ function windowed(window: WindowOptions, emit: 'onChange' | 'onClose', starts: (
 function lookup(topic: TableTopic, by: 'key' | 'ref'): Kind {
   return {
     reads: ['input', topic],
-    build({ name, join: kind, input, table, global, keyOf, event, row }) {
+    build({ name, join: kind, movesTable, input, table, global, keyOf, event, row }) {
+      const key = (data: Data): Data => keyOf(factOf(event, data).ref)
+      if (movesTable && topic !== GLOBAL) {
+        const changes = table(topic)
+          .map((data) => factOf(row, data).seq)
+          .changes()
+        const moved = changes.repartition(`${name}-rows`).toTable(`${name}-table`)
+        const meet = (left: Data, right: number | null) => ({ value: pair(seqOf(event, left), right) })
+        return by === 'key' ? input().join(name, moved, { kind }, meet) : input().join(name, moved, { kind, key }, meet)
+      }
       const merge = (left: Data, right: Data | null) => ({ value: pair(seqOf(event, left), seqOf(row, right)) })
       if (by === 'key') return input().join(name, table(topic), { kind }, merge)
-      const key = (data: Data): Data => keyOf(factOf(event, data).ref)
       return input().join(name, topic === GLOBAL ? global(topic) : table(topic), { kind, key }, merge)
     },
     model: (events, { rowsAt }, step) =>
@@ -283,7 +293,7 @@ function kindOf({ kind }: Step): Kind {
   return KINDS[kind]
 }
 
-export function drawSteps(random: Random): Step[] {
+export function drawSteps(random: Random, { movesTable }: Pick<Step, 'movesTable'>): Step[] {
   // Steps with plain state are the most common in applications.
   const kinds = [...(Object.keys(KINDS) as Step['kind'][]), 'aggregate', 'process', 'process'] as const
   const drawn = Array.from({ length: random.pick([1, 1, 2, 2, 3]) }, () => random.pick(kinds))
@@ -296,11 +306,22 @@ export function drawSteps(random: Random): Step[] {
     streams: random.pick([['orders'], ['orders'], ['returns'], STREAMS] as const),
     via: random.pick(['its key', 'its key', 'its key', 'keyBy', 'repartition'] as const),
     join: random.pick(['inner', 'left'] as const),
+    movesTable,
   }))
 }
 
 export function topicsOf(step: Step): Topic[] {
   return kindOf(step).reads.flatMap((topic) => (topic === 'input' ? step.streams : topic))
+}
+
+/**
+ * Returns the table of a stream-table join whose records must see the rows of their own time. A second step with a
+ * stream and a table could make a task read its own repartition topic, for which it cannot wait.
+ */
+export function findLookedUp(steps: readonly Step[]): TableTopic | undefined {
+  const tablesOf = (step: Step) => TABLES.filter((topic) => topic !== GLOBAL && topicsOf(step).includes(topic))
+  const [join, other] = steps.filter((step) => kindOf(step).reads.includes('input') && tablesOf(step).length > 0)
+  return other === undefined && join?.kind.startsWith('stream-table join') === true ? tablesOf(join)[0] : undefined
 }
 
 export function isFinal(step: Step): boolean {
@@ -309,7 +330,8 @@ export function isFinal(step: Step): boolean {
 
 export function stepAsText(step: Step): string {
   const { name, kind, via, join } = step
-  const how = kindOf(step).reads.includes('input') ? ` by ${via}` : ''
+  const moved = step.movesTable && kind.startsWith('stream-table join') ? ', with a repartitioned table' : ''
+  const how = kindOf(step).reads.includes('input') ? ` by ${via}${moved}` : ''
   return `${name}: ${kind.includes('join') && kind !== 'stream-stream join' && join === 'left' ? 'left ' : ''}${kind} of ${topicsOf(step).join(' and ')}${how}`
 }
 

@@ -1,5 +1,6 @@
-// The producers of an application's inputs. They write only what has one right result. For example, they do not change
-// a row while a record that looks it up is unprocessed. A *round* lasts until the application has processed everything.
+// The producers of an application's inputs. They write only what has one right result. For example, they change a row
+// while a record that looks it up is unprocessed only if their clocks agree. A *round* lasts until the application has
+// processed everything.
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   type Format,
@@ -92,6 +93,15 @@ export class Traffic implements AsyncDisposable {
     }
   }
 
+  /** Writes the rows of a table and the records of the streams in turns, with one clock for all keys. */
+  async sendInTurns(table: Producer): Promise<void> {
+    const { random } = this
+    for (const producer of [table, ...this.streams, table, ...this.streams, table]) {
+      const entries = KEYS.map((key) => this.record(producer, key, random.pick(KEYS), { skewMs: 0 }))
+      await this.write(producer, entries)
+    }
+  }
+
   /** Writes a much later record with an unused key to each partition of the streams, which closes all windows. */
   async closeWindows(): Promise<void> {
     for (const producer of this.streams) await this.write(producer, this.unused(producer, START + 300 * MINUTE_MS))
@@ -152,11 +162,11 @@ export class Traffic implements AsyncDisposable {
     })
   }
 
-  private record(producer: Producer, key: number, ref: number): Entry {
+  private record(producer: Producer, key: number, ref: number, { skewMs = SKEW_MS } = {}): Entry {
     const [{ history, random }, { topic }] = [this, producer]
     const fact = { key, ref, seq: ++this.seq, amount: random.int(1, 500) }
     // Each key has a clock of its own, which leaves the partitions unsorted.
-    const time = this.now + (key % 4) * SKEW_MS
+    const time = this.now + (key % 4) * skewMs
     // A row that comes and goes within a round would leave no result that shows that both changes were processed.
     const isDeleted = random.chance(0.2) && !isStream(topic) && !this.written.has(`${topic}/${key}`)
     this.written.add(`${topic}/${key}`)
