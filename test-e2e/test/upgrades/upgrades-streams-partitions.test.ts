@@ -155,3 +155,36 @@ it('waits for the workers of the last release to stop', async () => {
   await send(cluster, 'c', ['text', 'murmur2', 3])
   await expectValues(cluster, 'abc')
 })
+
+/** Counts the records with the value `counted`, and writes all IDs under one key, in the order of their partition. */
+function rekeying(library: Library, declared: Pick<Version, 'partitioner'> = {}): streams.App {
+  const app = library.streams('app')
+  const events = app.stream('events', { value: library.text, ...declared })
+  events.filter((value) => value === 'counted').aggregate('counts', { n: library.count() })
+  events
+    .map((_, { key }) => `${key}`)
+    .keyBy(() => 'all')
+    .to('out', library.text)
+  return app
+}
+
+it.each(['no state', 'state that a hash explains'])(
+  'keyBy keeps the order of a partition that a producer has chosen, after an upgrade with %s',
+  async (state) => {
+    await using cluster = await startCluster({ topics, timeoutMs: 120_000 })
+    const inOne: Parameters<typeof send>[2] = ['text', () => 1, 3]
+    const counted = IDS.find((id) => client.partitionOfKey(Buffer.from(`${id}`), 3) === 1)
+    const before = state === 'no state' ? [] : [{ key: `${counted}`, value: 'counted', partition: 1 }]
+    await send(cluster, 'a', inOne)
+    if (before.length > 0) await cluster.send('events', before)
+    await using first = await run(cluster, rekeying(await released(LAST_RELEASE)))
+    await cluster.records('out', { count: IDS.length + before.length })
+    await first.close()
+    await send(cluster, 'b', inOne)
+    const refusal = { fix: expect.stringContaining("set partitioner: 'custom' for events") as unknown }
+    if (before.length > 0) await expect(run(cluster, rekeying(PRESENT))).rejects.toMatchObject(refusal)
+    await using _ = await run(cluster, rekeying(PRESENT, before.length > 0 ? { partitioner: 'custom' } : {}))
+    const found = await cluster.records('out', { count: 2 * IDS.length + before.length })
+    expect(found.map(({ value }) => value)).toEqual([...IDS, ...before.map(({ key }) => key), ...IDS].map(String))
+  },
+)

@@ -64,7 +64,12 @@ export class MergeOrder {
 
   constructor({ nodes }: Pick<Topology, 'nodes'>, topic: string, partitions: number) {
     this.source = nodes.find((node) => node.kind === 'source' && node.topic === topic) as SourceNode
-    this.queues = Array.from({ length: partitions }, () => ({ first: undefined, last: undefined, position: 0, fetched: [] }))
+    this.queues = Array.from({ length: partitions }, () => ({
+      first: undefined,
+      last: undefined,
+      position: 0,
+      fetched: [],
+    }))
     this.lookaheadBytes = Math.min(LOOKAHEAD_BYTES.partition, LOOKAHEAD_BYTES.topic / partitions)
   }
 
@@ -166,7 +171,10 @@ export class MergeOrder {
     if (queue.median === undefined || offset >= queue.median.until) {
       const behind = ([] as ConsumedRecord[]).concat(...queue.fetched).filter((other) => other.offset > offset)
       const sorted = behind.map((other) => other.timestamp).toSorted((a, b) => a - b)
-      queue.median = { timestamp: sorted[behind.length >> 1] ?? Infinity, until: behind[behind.length >> 2]?.offset ?? 0 }
+      queue.median = {
+        timestamp: sorted[behind.length >> 1] ?? Infinity,
+        until: behind[behind.length >> 2]?.offset ?? 0,
+      }
     }
     return Math.min(timestamp, queue.median.timestamp)
   }

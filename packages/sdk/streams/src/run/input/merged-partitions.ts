@@ -1,4 +1,4 @@
-import type { Assignment, ConsumedRecord, Consumer } from '@millrace/client'
+import type { Assignment, ConsumedRecord } from '@millrace/client'
 import { checkReached } from '../state/restore.ts'
 import type { Placements } from '../partitions/placements.ts'
 import { eachPartition, type InputPosition } from './input.ts'
@@ -30,34 +30,28 @@ export async function* readMerged(
 ): AsyncGenerator<readonly ConsumedRecord[]> {
   for (const [topic, partitions] of Map.groupBy(backlogs, ({ assignment }) => assignment.topic)) {
     if (signal.aborted) return
+    using consumers = new DisposableStack()
     const prefetchBytes = Math.ceil(PREFETCH_BYTES / partitions.length)
-    const consumers = partitions.map(({ assignment }) =>
-      client.consumer({ assign: [assignment], until: 'end', prefetchBytes, signal }),
-    )
     const order = new MergeOrder(topology, topic, partitions.length)
     const open = new Set(partitions.map(({ assignment }) => assignment.partition))
-    const refills = partitions.map(({ assignment: { partition }, end }, at) => {
-      const consumer = consumers[at] as Consumer
+    const refills = partitions.map(({ assignment, end }) => {
+      const consumer = client.consumer({ assign: [assignment], until: 'end', prefetchBytes, signal })
       const batches: AsyncIterator<readonly ConsumedRecord[], undefined> = consumer.batches()[Symbol.asyncIterator]()
+      consumers.defer(() => consumer.close())
       return async (): Promise<void> => {
-        while (open.has(partition) && !order.isFull(partition)) {
+        while (open.has(assignment.partition) && !order.isFull(assignment.partition)) {
           const { value } = await batches.next()
           if (value !== undefined) order.add(value, await order.keysOf(value))
-          else if (open.delete(partition) && !signal.aborted) checkReached(consumer, topic, end)
+          else if (open.delete(assignment.partition) && !signal.aborted) checkReached(consumer, topic, end)
         }
       }
     })
-    try {
-      for (;;) {
-        await Promise.all(refills.map((refill) => refill()))
-        const taken = take(order, open, world.wallMs())
-        // Also check the abort signal. An abort closes the consumers, and a closed consumer cannot be told apart from a
-        // consumer that has read its whole partition.
-        if (taken.length === 0 || signal.aborted) break
-        yield taken
-      }
-    } finally {
-      for (const consumer of consumers) consumer.close()
+    for (;;) {
+      await Promise.all(refills.map((refill) => refill()))
+      const taken = take(order, open, world.wallMs())
+      // An abort closes the consumers, and a closed consumer looks like one that has read its whole partition.
+      if (taken.length === 0 || signal.aborted) break
+      yield taken
     }
   }
 }

@@ -173,5 +173,10 @@ function divide(records: readonly ConsumedRecord[], tasks: readonly number[], no
   const { topic, partition, offset } = records.at(-1) as ConsumedRecord
   const { value = null, timestamp = -1, headers = [] } = latest ?? {}
   const foreign = { topic, partition, offset, key: null, value, timestamp, headers, isForeign: true } as const
-  return { ...withSize(records), end: offset + 1, byTask: Map.groupBy(records, (_, at) => tasks[at] as number), foreign }
+  return {
+    ...withSize(records),
+    end: offset + 1,
+    byTask: Map.groupBy(records, (_, at) => tasks[at] as number),
+    foreign,
+  }
 }

@@ -1,7 +1,7 @@
 // Decides the placement of each topic when a worker starts. It follows from the topology and the partition counts
 // alone. A topic gets another one only if that moves neither state nor a record that some of its tasks have passed.
 import { isDeepStrictEqual } from 'node:util'
-import { type Logger, MillraceError } from '@millrace/base'
+import type { Logger, MillraceError } from '@millrace/base'
 import type { Client, NewOffset, TopicMetadata } from '@millrace/client'
 import { describe } from '../../graph/describe.ts'
 import { findMisaligned } from '../../graph/detours.ts'
@@ -27,10 +27,11 @@ import { readCommitMetadata } from '../resume/offset-metadata.ts'
 import { feedsLookup } from '../tasks/lookup-order.ts'
 import { findSizes } from '../topics.ts'
 import { isRunning, storedVersion } from '../versions/stored-topology.ts'
-import { countPartitions, knownCounts, type Plan, START_AGAIN } from './counts.ts'
+import { countPartitions, knownCounts, type Plan, refusal, START_AGAIN } from './counts.ts'
 import { canonicalEncoding } from './key-encoder.ts'
 import { upgradePlacement } from '../released-state/formats.ts'
 import { releasedFunctions } from '../released-state/key-functions.ts'
+import { checkPartitionOrder } from '../released-state/partition-order.ts'
 import { explainingState, keepingTasks } from '../released-state/proofs.ts'
 import { type PartitionOffsets, readLag, readTopicOffsets } from './topic-offsets.ts'
 
@@ -49,6 +50,7 @@ interface Facts extends Plan {
   readonly limit: number
   /** The topics that the application has begun to read. */
   readonly started: ReadonlySet<string>
+  readonly isOrdered: boolean
 }
 
 /** Completes the stored placements for this version, without storing anything. */
@@ -74,17 +76,17 @@ async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
     (a, b) => inputsOfGroup(b).length - inputsOfGroup(a).length,
   )
   for (const group of groups) {
-    const counts =
-      inputsOfGroup(group).length > 0 ? knownCounts(topology, sizes) : countPartitions(topology, { placements, sizes })
+    const inputs = inputsOfGroup(group)
+    const counts = inputs.length > 0 ? knownCounts(topology, sizes) : countPartitions(topology, { placements, sizes })
     const changelogs = changelogsOf(topology, group.steps)
     // Only one task can keep both the order of each partition and that of each key. Existing state cannot move to it.
-    const isOrdered = inputsOfGroup(group).some(
+    const isOrdered = inputs.some(
       ({ topic, partitioner }) => partitioner === undefined && lineage.dependsOnPartitionOrder(topic),
     )
     // A join behind a repartition topic needs the records in the order of their times, which only one writer keeps.
     const isJoined =
-      inputsOfGroup(group).every(({ topic, partitioner }) => !partitioner && !placementOf(stored, topic)?.partitioner) &&
-      inputsOfGroup(group).some(({ topic }) => feedsLookup(topology, topic))
+      inputs.every(({ topic, partitioner }) => !partitioner && !placementOf(stored, topic)?.partitioner) &&
+      inputs.some(({ topic }) => feedsLookup(topology, topic))
     const limit = Math.min(
       (isOrdered || isJoined) && !changelogs.some((topic) => sizes.has(topic)) ? 1 : Infinity,
       ...[...topicsOf(group), ...changelogs].flatMap((own) => counts.get(own) ?? sizes.get(own) ?? []),
@@ -93,14 +95,9 @@ async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
       ...source,
       before: upgradePlacement(topology, source, placementOf(stored, source.placedAs)),
     }))
-    const facts = { placements: stored, sizes, group, lineage, members, limit, started }
+    const facts = { placements: stored, sizes, group, lineage, members, limit, started, isOrdered }
     placements = { ...placements, ...(await placeGroup(deps, facts)) }
-    const names = formatList(inputsOfGroup(group).map(({ topic }) => topic))
-    if (isOrdered && placementOf(placements, members[0]?.placedAs ?? '')?.partitions !== 1)
-      deps.settings.log.warn(
-        {},
-        `the existing state divides the keys of ${names} among several tasks, so keyBy keeps only the order of keys that share a task`,
-      )
+    await checkPartitionOrder(deps, facts, placements)
   }
   return { placements, sizes }
 }
@@ -211,7 +208,7 @@ async function choose(deps: PlanDeps, facts: Facts): Promise<KeyFunction | Millr
     : await explainingState(client, candidates, { application: topology.name, group, source, members })
   let left = state.candidates
   if (left.length === 0) return misplaced(topology.name, facts)
-  let isMoving = state.exists
+  let isMoving = state.exists || released[0]?.partitions === 1
   for (const input of inputs) {
     const offsets = await readOffsets(deps, input.topic)
     const before: Placement | undefined = input.before ?? offsets.find(({ task }) => task?.placement)?.task?.placement
@@ -291,8 +288,4 @@ function misplaced(application: string, { group, members, sizes }: Facts): Millr
     `No hash of its keys explains which task has the state of ${steps}, so records would not find their state.`,
     `To keep state per partition, set partitioner: 'custom' for ${formatList(topicsOf(group))}. To keep it by key, ${START_AGAIN}.`,
   )
-}
-
-function refusal(message: string, fix: string): MillraceError {
-  return new MillraceError('CONFIG_INVALID', message, { fix })
 }

@@ -57,7 +57,8 @@ export function knownCounts({ name, nodes }: Topology, existing: PartitionCounts
     const chosen = node.kind === 'sink' ? node.partitions : undefined
     const count = existing.get(node.topic) ?? chosen
     if (count !== undefined) counts.set(node.topic, count)
-    else if (node.kind === 'source' && node.role !== 'repartition') missingInput(name, node.topic)
+    else if (node.kind === 'source' && node.role !== 'repartition')
+      throw refusal(`The topic ${node.topic}, which ${name} reads, does not exist.`, 'Create it, or correct its name.')
   }
   return counts
 }
@@ -65,41 +66,30 @@ export function knownCounts({ name, nodes }: Topology, existing: PartitionCounts
 /** Throws unless the topics of each key group have as many partitions as the state that they feed. */
 export function checkCounts({ name, parts }: Topology, counts: PartitionCounts, sizes: PartitionCounts): void {
   for (const group of keyGroups(parts)) {
-    const topics = topicsOf(group)
-    checkGroup(topics, counts)
+    const topics = topicsOf(group).filter((topic) => counts.has(topic))
     const tasks = counts.get(topics[0] ?? '') ?? 0
+    if (topics.some((topic) => counts.get(topic) !== tasks))
+      throw refusal(
+        `Topics that are joined need the same number of partitions: ${topics.map((topic) => `${topic} has ${counts.get(topic)}`).join(', ')}.`,
+        'Read one of them through `repartition(name, { partitions })`, or use a globalTable.',
+      )
     const stores = group.steps.flatMap((step) => step.stores)
     const before = Math.min(...stores.map((store) => sizes.get(changelogTopic(name, store)) ?? tasks))
     if (before < tasks)
-      throw new MillraceError(
-        'CONFIG_INVALID',
+      throw refusal(
         `${name} has state for ${before} of the ${tasks} partitions of ${topics.join(' and ')}: since partitions were added, keys are no longer in the partition that has their state.`,
-        { fix: `An internal topic must keep its partition count, so ${START_AGAIN}.` },
+        `An internal topic must keep its partition count, so ${START_AGAIN}.`,
       )
   }
 }
 
-function missingInput(application: string, topic: string): never {
-  throw new MillraceError('CONFIG_INVALID', `The topic ${topic}, which ${application} reads, does not exist.`, {
-    fix: 'Create it, or correct its name.',
-  })
-}
-
 /** Throws if the application itself gives different partition counts to topics that are joined. */
-export function checkChosenCounts({ parts }: Topology): void {
-  const sinks = parts.flatMap((subTopology) => subTopology.sinks)
+export function checkChosenCounts(topology: Topology): void {
+  const sinks = topology.parts.flatMap((subTopology) => subTopology.sinks)
   const counts = new Map(sinks.flatMap(({ topic, partitions }) => (partitions ? [[topic, partitions] as const] : [])))
-  for (const group of keyGroups(parts).map(topicsOf))
-    checkGroup(
-      group.filter((topic) => counts.has(topic)),
-      counts,
-    )
+  checkCounts(topology, counts, new Map())
 }
 
-function checkGroup(group: readonly string[], counts: PartitionCounts): void {
-  if (new Set(group.map((topic) => counts.get(topic))).size <= 1) return
-  const each = group.map((topic) => `${topic} has ${counts.get(topic)}`).join(', ')
-  throw new MillraceError('CONFIG_INVALID', `Topics that are joined need the same number of partitions: ${each}.`, {
-    fix: 'Read one of them through `repartition(name, { partitions })`, or use a globalTable.',
-  })
+export function refusal(message: string, fix: string): MillraceError {
+  return new MillraceError('CONFIG_INVALID', message, { fix })
 }

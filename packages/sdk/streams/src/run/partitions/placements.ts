@@ -1,8 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { MillraceError } from '@millrace/base'
 import type { CallOptions, ConsumedRecord } from '@millrace/client'
-import { describe } from '../../graph/describe.ts'
-import { Lineage } from '../../graph/lineage.ts'
 import type { SourceNode } from '../../graph/node.ts'
 import {
   hashingSink,
@@ -23,7 +20,7 @@ import { findTopics } from '../topics.ts'
 import { storedVersion, storeProposal, withProposal } from '../versions/stored-topology.ts'
 import type { World } from '../world.ts'
 import type { PlanDeps } from './choose-placement.ts'
-import { countPartitions, type Plan } from './counts.ts'
+import { countPartitions, type Plan, refusal } from './counts.ts'
 import { canonicalEncoding, findTasks, keyEncoder, partitionBy } from './key-encoder.ts'
 
 /** How long a commit waits for the partition counts. */
@@ -40,12 +37,10 @@ export class Placements {
   revision = 0
   private readonly deps: PlanDeps & { readonly world: World }
   private readonly groups: readonly KeyGroup[]
-  private readonly lineage: Lineage
+  private readonly inputs: readonly string[]
   /** For each repartition topic whose records the producer would misplace, the placement that they follow instead. */
   private readonly routes = new Map<string, Placement>()
   private readonly hasGrown = coalesce(() => this.findGrowth())
-  /** The inputs that have a placement or feed state. */
-  private watched: readonly string[] = []
   private plan: Plan = { placements: {}, sizes: new Map() }
   /** The end offset of the topology's topic when it was last read. */
   private readUntil = -1
@@ -53,7 +48,8 @@ export class Placements {
   constructor(deps: PlanDeps & { readonly world: World }) {
     this.deps = deps
     this.groups = keyGroups(deps.topology.parts)
-    this.lineage = new Lineage(describe(deps.topology))
+    const sources = deps.topology.parts.flatMap((part) => part.sources)
+    this.inputs = sources.flatMap(({ role, topic }) => (role === 'repartition' ? [] : topic))
   }
 
   get all(): TopicPlacements {
@@ -91,10 +87,6 @@ export class Placements {
     const placements = isNew ? await storeProposal(client, topology.name, { id: world.uuid(), proposal }) : stored
     const counts = countPartitions(topology, { placements, sizes })
     this.plan = { placements, sizes }
-    const { topics, repartitions } = this.lineage
-    this.watched = topics.filter(
-      (topic) => !repartitions.has(topic) && (this.of(topic) || this.lineage.fedBy([topic]).length > 0),
-    )
     this.revision++
     this.routes.clear()
     for (const group of this.groups) {
@@ -115,7 +107,7 @@ export class Placements {
     if (end === this.readUntil) return false
     const stored = await this.readStored()
     const generation = (all: TopicPlacements, input: string): number => placementOf(all, input)?.generation ?? 0
-    if (this.lineage.topics.some((input) => generation(stored, input) > generation(this.all, input))) return true
+    if (this.inputs.some((input) => generation(stored, input) > generation(this.all, input))) return true
     this.readUntil = end
     return false
   }
@@ -150,10 +142,9 @@ export class Placements {
     const tasks = await this.tasksOf(topic, records)
     const stray = records.find(({ partition }, at) => tasks[at] !== partition)
     if (stray === undefined) return
-    throw new MillraceError(
-      'CONFIG_INVALID',
+    throw refusal(
       `The key at offset ${stray.offset} of topic ${topic} partition ${stray.partition} is not where the declared partitioner ${partitioner} puts it. A JSON key must have no spaces, and its fields must be sorted.`,
-      { fix: `Remove the option partitioner from ${topic}: the tasks then read all partitions, and keep their state.` },
+      `Remove the option partitioner from ${topic}: the tasks then read all partitions, and keep their state.`,
     )
   }
 
@@ -181,8 +172,7 @@ export class Placements {
   }
 
   private async findGrowth(): Promise<boolean> {
-    const { watched } = this
-    const present = watched.length === 0 ? [] : await findTopics(this.deps.client, watched, { timeoutMs: CONFIRM_MS })
+    const present = await findTopics(this.deps.client, this.inputs, { timeoutMs: CONFIRM_MS })
     return present.some(({ name, partitions }) => partitions.length > this.size(name))
   }
 

@@ -21,7 +21,7 @@ import {
 import type { World } from '../world.ts'
 import type { Placements } from './placements.ts'
 import { upgradeCommit } from '../released-state/formats.ts'
-import { type PartitionOffsets, positionOf, readTopicOffsets } from './topic-offsets.ts'
+import { isClaim, type PartitionOffsets, positionOf, readTopicOffsets } from './topic-offsets.ts'
 
 const CLAIMS_POLL_MS = 50
 const CLAIMS_TIMEOUT_MS = 30_000
@@ -180,10 +180,7 @@ export async function awaitClaims(
 ): Promise<void> {
   const deadline = world.now() + CLAIMS_TIMEOUT_MS
   for (let pauseMs = CLAIMS_POLL_MS; !signal.aborted; pauseMs = Math.min(2 * pauseMs, 1_000)) {
-    const commits = await client.admin.groups.offsets(application)
-    const claimed = commits.filter(
-      (commit) => !wasSetManually(commit) && readCommitMetadata(upgradeCommit(commit)).start,
-    )
+    const claimed = (await client.admin.groups.offsets(application)).filter(isClaim)
     const left = unclaimed.find(
       (own) => !claimed.some(({ topic, partition }) => topic === own.topic && partition === own.partition),
     )

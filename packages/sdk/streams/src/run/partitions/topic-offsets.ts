@@ -14,7 +14,7 @@ export interface PartitionOffsets {
   readonly task: TaskOffsets | undefined
   /** The offset that an operator has set since `last`. */
   readonly manual: number | undefined
-  /** Whether the group has a commit of a task that reads all partitions. Only then is `start` final. */
+  /** Whether the group's commit `isClaim`. Only then is `start` final. */
   readonly isClaimed: boolean
   /** Undefined if the partition has never been read. */
   readonly start: Start | undefined
@@ -42,7 +42,12 @@ function describePartition(commit: NewOffset | undefined, backup: ProcessedOffse
   const rewinds = (known?.[1] ?? 0) + Number(manual !== undefined && manual < (last?.offset ?? 0))
   const start =
     manual === undefined && known !== undefined ? known : shown === undefined ? undefined : ([shown, rewinds] as const)
-  return { last, task, manual, isClaimed: own !== undefined && known !== undefined, start, shown }
+  return { last, task, manual, isClaimed: commit !== undefined && isClaim(commit), start, shown }
+}
+
+/** Whether a commit is that of a task that reads all partitions. */
+export function isClaim(commit: NewOffset): boolean {
+  return !wasSetManually(commit) && readCommitMetadata(upgradeCommit(commit)).start !== undefined
 }
 
 function isAbridged(commit: NewOffset): boolean {
@@ -77,15 +82,9 @@ export async function* readLag(
   partitions: readonly PartitionOffsets[],
 ): AsyncGenerator<readonly ConsumedRecord[]> {
   for (const [partition, own] of partitions.entries()) {
-    const end = Math.max(...partitions.map(({ task }) => positionOf(task, partition, own) ?? 0))
-    if (end <= (own.shown ?? 0)) continue
+    const to = Math.max(...partitions.map(({ task }) => positionOf(task, partition, own) ?? 0))
+    if (to <= (own.shown ?? 0)) continue
     const offset = Math.max(own.shown ?? 0, (await client.admin.offsets(topic, partition)).earliest)
-    for await (const batch of client
-      .consumer({ assign: [{ topic, partition, from: { offset } }], until: 'end' })
-      .batches()) {
-      const records = batch.filter((record) => record.offset < end)
-      if (records.length === 0) break
-      yield records
-    }
+    yield* client.consumer({ assign: [{ topic, partition, from: { offset }, to }], until: 'end' }).batches()
   }
 }

@@ -15,12 +15,14 @@ export interface ReleasedFacts {
   readonly group: KeyGroup
   readonly sizes: PartitionCounts
   readonly limit: number
+  /** Whether only a single task keeps the order that the results need. */
+  readonly isOrdered: boolean
   readonly members: readonly { readonly before: Placement | undefined }[]
 }
 
 /**
  * Lists the functions by which producers may have placed the state of a group. Those that explain most of the first
- * records come first, because little state can fit several.
+ * records come first, because little state can fit several. Without any state, a single task is possible too.
  */
 export async function releasedFunctions(client: Client, facts: ReleasedFacts): Promise<KeyFunction[]> {
   const { topology, group, sizes, limit, members } = facts
@@ -41,8 +43,10 @@ export async function releasedFunctions(client: Client, facts: ReleasedFacts): P
         ranked.push({ candidate, fitting: tasks.filter((task, at) => task === records[at]?.partition).length })
       }
   }
+  const prefersOne = facts.isOrdered && !recorded && group.sources.every(({ role }) => role !== 'repartition')
+  const rank = ({ partitions }: KeyFunction): number => (prefersOne && partitions === 1 ? limit + 1 : partitions)
   return ranked
-    .toSorted((a, b) => b.candidate.partitions - a.candidate.partitions || b.fitting - a.fitting)
+    .toSorted((a, b) => rank(b.candidate) - rank(a.candidate) || b.fitting - a.fitting)
     .map(({ candidate }) => candidate)
 }
 

@@ -69,7 +69,13 @@ export function upstreamWaits(
 const polls = new WeakMap<Shared['shared'], () => Promise<readonly NewOffset[]>>()
 
 /** Fetches the group's offsets, at most twice in a commit interval. */
-function pollOffsets({ world, client, topology, settings, shared }: WorkerDeps & Shared): Promise<readonly NewOffset[]> {
+function pollOffsets({
+  world,
+  client,
+  topology,
+  settings,
+  shared,
+}: WorkerDeps & Shared): Promise<readonly NewOffset[]> {
   const pauseMs = Math.min(settings.commitMs / 2, MAX_POLL_MS)
   const fetch = () => sleep(world, pauseMs).then(() => client.admin.groups.offsets(topology.name))
   return getOrInsert(polls, shared, () => coalesce(fetch))()
@@ -101,7 +107,9 @@ class UpstreamCommits {
       return Array.from({ length }, (_, partition) => ({ topic, partition }))
     }
     this.deps = deps
-    this.stages = Array.from(stages.values(), (all) => [...new Set(all.map(({ topic }) => topic))].flatMap(partitionsOf))
+    this.stages = Array.from(stages.values(), (all) =>
+      [...new Set(all.map(({ topic }) => topic))].flatMap(partitionsOf),
+    )
   }
 
   /**
@@ -148,7 +156,10 @@ class UpstreamCommits {
       if (JSON.stringify(lagging) !== position) [position, warnAt] = [JSON.stringify(lagging), world.now() + idleMs]
       else if (world.now() >= warnAt) {
         warnAt = Infinity
-        settings.log.warn({ ...lagging[0] }, 'a join waits for the task that processes earlier records of this partition')
+        settings.log.warn(
+          { ...lagging[0] },
+          'a join waits for the task that processes earlier records of this partition',
+        )
       }
     }
   }

@@ -98,8 +98,13 @@ it('an event misses no earlier row if several tasks repartition the table', asyn
   await using cluster = await startCluster({ topics })
   await write(cluster, '1a2')
   const prices: Way = (stream, name) =>
-    stream.mapAsync((price, { key }) => setTimeout(key === KEYS[0] ? 300 : 0, price)).repartition(name, { partitions: 1 })
-  const app = joining({ prices: (stream, name) => WAYS.keyBy(prices(stream, name)), options: { partitioner: 'murmur2' } })
+    stream
+      .mapAsync((price, { key }) => setTimeout(key === KEYS[0] ? 300 : 0, price))
+      .repartition(name, { partitions: 1 })
+  const app = joining({
+    prices: (stream, name) => WAYS.keyBy(prices(stream, name)),
+    options: { partitioner: 'murmur2' },
+  })
   await using _ = await start(cluster, app)
   expect(await joined(cluster, 1)).toEqual(each(expect.stringMatching(/^a[12]$/)))
 })

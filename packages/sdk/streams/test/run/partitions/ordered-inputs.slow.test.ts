@@ -222,6 +222,46 @@ it.each([
     .toEqual([...KEYS, 'late', 'next'].toSorted())
 })
 
+it.each(['murmur2', 'crc32'] as const)(
+  'adds keyBy to divided state only if that keeps the order of a partition (producers: %s)',
+  async (partitioner) => {
+    await using cluster = await startCluster({ topics })
+    const version = (way?: 'keyBy' | 'repartition', name = 'app'): App => {
+      const app = streams(name)
+      const events = app.stream('events', { value: text })
+      events.aggregate('counts', { n: count() })
+      if (way) (way === 'keyBy' ? events : events.repartition('moved')).keyBy(() => 'all').to(`${name}-out`, text)
+      return app
+    }
+    const records = placed('', 3, { partitioner }).map((record) => ({ ...record, value: record.key }))
+    const [first, second] = [0, 1].map((at) => records.filter(({ partition }) => partition === at))
+    const expectOrder = async (name: string, written = first ?? []): Promise<void> => {
+      const found = async () => (await cluster.records(`${name}-out`)).map(({ value }) => value).slice(-written.length)
+      await expect.poll(found).toEqual(written.map(({ value }) => value))
+    }
+    await cluster.send('events', first ?? [])
+    await using old = await start(cluster, version())
+    await cluster.caughtUp('app')
+    await old.close()
+    if (partitioner === 'murmur2') {
+      await using worker = await start(cluster, version('keyBy'))
+      await cluster.send('events', second ?? [])
+      await expectOrder('app', second)
+      await worker.close()
+      // A stray key does not keep a version from starting again.
+      await cluster.send('events', placed('', 1))
+      return (await start(cluster, version('keyBy'))).close()
+    }
+    await expect(start(cluster, version('keyBy'))).rejects.toThrow('keyBy would lose the order of a partition')
+    await using byKey = await start(cluster, version('repartition'))
+    await cluster.send('events', first ?? [])
+    await cluster.records('app-out', { count: first?.length ?? 0 })
+    await byKey.close()
+    await using _ = await start(cluster, version('keyBy', 'renamed'))
+    await expectOrder('renamed')
+  },
+)
+
 it('gives each partition a task again once the partitioner is declared', async () => {
   await using cluster = await startCluster({ topics })
   for (const [declared, tasks] of [

@@ -45,8 +45,16 @@ it('a new table keeps the latest value of a key whose older one is deep in the b
 it('a table keeps the latest value of a key whose older one is far behind a record from a fast clock', async () => {
   await using cluster = await startCluster({ topics })
   const timestamp = Date.now() - 60_000
-  const backlog = Array.from({ length: 100 }, () => ({ key: 'other', value: 'x'.repeat(9000), partition: 1, timestamp }))
-  await cluster.send('events', placed('fast', 1, { timestamp: timestamp + 1_800_000 }).map((own) => ({ ...own, partition: 1 })))
+  const backlog = Array.from({ length: 100 }, () => ({
+    key: 'other',
+    value: 'x'.repeat(9000),
+    partition: 1,
+    timestamp,
+  }))
+  await cluster.send(
+    'events',
+    placed('fast', 1, { timestamp: timestamp + 1_800_000 }).map((own) => ({ ...own, partition: 1 })),
+  )
   for (let round = 0; round < 6; round++) await cluster.send('events', backlog)
   await cluster.send('events', [
     { key: 'ada', value: 'old', partition: 1, timestamp },
