@@ -13,8 +13,8 @@ it('purges a repartition topic only up to the committed offset', async () => {
   await using cluster = await startCluster({ topics: { in: {}, out: {}, [TOPIC]: {} } })
   const { client } = cluster
   await using producer = client.producer({ transactionalId: 'writer' })
-  // The transaction marker takes the offset after the record.
-  await producer.transaction((transaction) => transaction.sendAll([{ topic: TOPIC, value: 'tea' }]))
+  const record = { topic: TOPIC, value: 'tea' }
+  await cluster.send(TOPIC, [record])
 
   const app = streams('app')
   app.stream('in').repartition('between').to('out')
@@ -47,10 +47,12 @@ it('purges a repartition topic only up to the committed offset', async () => {
       unchecked: [],
     },
     outputs: {
-      /** Delays the commit until the task's position has moved past the transaction marker. */
+      /** Delays the commit until the task's position has moved past an aborted record and its marker. */
       commit: async ({ offsets }) => {
-        commits.push(offsets)
-        await expect.poll(() => loop.positions).toMatchObject([{ offset: 2 }])
+        if (commits.push(offsets) > 1) return []
+        const aborted = producer.transaction((open) => open.send(record).then(() => Promise.reject(new Error('no'))))
+        await expect(aborted).rejects.toThrow('no')
+        await expect.poll(() => loop.positions).toMatchObject([{ offset: 3 }])
         return []
       },
     },

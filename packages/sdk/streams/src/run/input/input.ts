@@ -1,4 +1,4 @@
-import type { Client, ConsumedRecord } from '@millrace/client'
+import type { Client, ConsumedRecord, ConsumerPosition } from '@millrace/client'
 import type { Start, TaskOffsets } from '../resume/offset-metadata.ts'
 import type { Fetched, MergeOrder } from './merge-order.ts'
 
@@ -24,27 +24,31 @@ export function eachPartition(position: InputPosition): InputPosition[] {
 
 const PREFETCH_BYTES = 4 << 20
 
-/** The source of a partition's batches. */
+/** The next records of a partition. There are none if only transaction markers or aborted records have followed. */
+export interface Batch {
+  readonly records: readonly ConsumedRecord[]
+  /** The offset after the records and the transaction markers that follow them. */
+  readonly end: number
+  /** What was fetched, if the records are only those of one task. */
+  readonly fetched?: Fetched
+}
+
+/** The source of a partition's batches. After `close`, there is no next one. */
 export interface Feed {
-  /** Resolves with the next batch. After `close`, there is none. */
-  next(): Promise<readonly ConsumedRecord[] | undefined>
-  /** Returns the offset after the delivered records and the transaction markers that follow them, if it is known. */
-  position(): number | undefined
-  /** Returns what was fetched for the last batch, if that is more than its records. */
-  lastFetched?(): Fetched | undefined
+  next(): Promise<Batch | undefined>
   close(): void
 }
 
 /** Reads a partition with a consumer of its own. */
 export function openFeed(client: Client, { topic, partition, offset }: InputPosition, maxBytes = Infinity): Feed {
-  const consumer = client.consumer({
-    assign: [{ topic, partition, from: { offset } }],
-    prefetchBytes: Math.ceil(Math.min(maxBytes, PREFETCH_BYTES)),
-  })
-  const batches: AsyncIterator<readonly ConsumedRecord[], undefined> = consumer.batches()[Symbol.asyncIterator]()
+  const prefetchBytes = Math.ceil(Math.min(maxBytes, PREFETCH_BYTES))
+  const consumer = client.consumer({ assign: [{ topic, partition, from: { offset } }], prefetchBytes })
+  const batches = consumer.batches({ includeEmpty: true })[Symbol.asyncIterator]()
   return {
-    next: async () => (await batches.next()).value,
-    position: () => consumer.position[0]?.offset,
+    next: async () => {
+      const { done, value } = await batches.next()
+      return done ? undefined : { records: value, end: (consumer.position[0] as ConsumerPosition).offset }
+    },
     close: () => consumer.close(),
   }
 }
@@ -63,17 +67,19 @@ interface InputDeps {
 export class Input {
   readonly topic: string
   readonly partition: number
-  /** The offset after the last processed record. */
+  readonly isMerged: boolean
+  /** The offset after the last processed record, or `fetched` if none is left. */
   offset: number
-  /** The offset after the last fetched record. */
+  /** The `end` of the last batch. */
   fetched: number
   /** The last known end offset, including the records of open transactions and those behind them. */
   end = 0
+  /** Whether enough records are buffered, so that no more are fetched. */
+  isFull = false
   private readonly deps: InputDeps
   private readonly feed: Feed
   private readonly batches: { readonly records: readonly ConsumedRecord[]; readonly arrivedAt: number }[] = []
   private at = 0
-  private state: 'full' | 'fetching' | 'decoding keys' | 'failed' = 'full'
   /**
    * An end offset, and when it was requested. It is replaced only once it is reached, because a partition with
    * overlapping transactions is never read to its current end.
@@ -89,6 +95,7 @@ export class Input {
     this.deps = deps
     this.topic = topic
     this.partition = partition
+    this.isMerged = deps.order !== undefined
     this.offset = this.fetched = offset
     this.feed = feed
     this.read()
@@ -97,15 +104,6 @@ export class Input {
   /** The next record, if it is buffered. */
   get head(): ConsumedRecord | undefined {
     return this.batches[0]?.records[this.at]
-  }
-
-  get isMerged(): boolean {
-    return this.deps.order !== undefined
-  }
-
-  /** Whether enough records are buffered, so that no more are fetched. */
-  get isFull(): boolean {
-    return this.state === 'full'
   }
 
   /**
@@ -143,13 +141,8 @@ export class Input {
       this.batches.shift()
       this.at = 0
     }
-    if (this.state === 'full') this.read()
-  }
-
-  /** Call it only at the start of a timer callback, when no batch is in flight from the consumer. */
-  skipMarkers(): void {
-    if (this.state === 'fetching') this.fetched = Math.max(this.fetched, this.feed.position() ?? 0)
-    if (this.head === undefined) this.offset = this.fetched
+    if (this.batches.length === 0) this.offset = this.fetched
+    if (this.isFull) this.read()
   }
 
   close(): void {
@@ -159,25 +152,23 @@ export class Input {
   /** Starts reading the next batch, unless enough are buffered. */
   private read(): void {
     const { order, changed, failed } = this.deps
-    this.state = (order?.isFull(this.partition) ?? this.batches.length > 0) ? 'full' : 'fetching'
-    if (this.state === 'full') return
-    this.receive().then(changed, (error: unknown) => {
-      this.state = 'failed'
-      failed(error)
-    })
+    this.isFull = order?.isFull(this.partition) ?? this.batches.length > 0
+    if (!this.isFull) this.receive().then(changed, failed)
   }
 
   private async receive(): Promise<void> {
     const { check, order, now } = this.deps
     this.fetchingSince = now()
-    const records = await this.feed.next()
-    if (records === undefined) return
-    this.state = 'decoding keys'
-    const arrivedAt = now()
-    await check?.(records)
-    order?.add(records, await order.keysOf(records), this.feed.lastFetched?.())
-    this.batches.push({ records, arrivedAt })
-    this.fetched = (records.at(-1) as ConsumedRecord).offset + 1
+    const batch = await this.feed.next()
+    if (batch === undefined) return
+    const { records, end, fetched } = batch
+    if (records.length > 0) {
+      const arrivedAt = now()
+      await check?.(records)
+      order?.add(records, await order.keysOf(records), fetched)
+      this.batches.push({ records, arrivedAt })
+    } else if (this.batches.length === 0) this.offset = end
+    this.fetched = end
     this.read()
   }
 }

@@ -34,7 +34,7 @@ interface TopicInputs {
  * Reads a task's input partitions. The previous record of a key, or the row that an event needs, can be in any of them.
  * A record therefore waits until the other partitions are fetched as far as they reached when it was written.
  */
-export class Inputs {
+export class Inputs implements Disposable {
   private readonly deps: InputsDeps
   private readonly topics: readonly TopicInputs[]
   private readonly all: readonly Input[]
@@ -44,7 +44,7 @@ export class Inputs {
   /** The wall clock minus the monotonic clock, measured at `createdAt`. */
   private readonly startedAt: number
   private isFetchingEnds = false
-  private wake: (() => void) | null = null
+  private wake: (() => void) | undefined
   private isWoken = false
   private warnedOf = ''
   private failure: { readonly error: unknown } | null = null
@@ -143,19 +143,19 @@ export class Inputs {
   get offsets(): readonly InputPosition[] {
     return this.topics.map(({ start, inputs }) => {
       const offsets = inputs.map(({ offset }) => offset)
-      const { partition, merged } = start
-      if (merged?.task === undefined) return { ...start, offset: offsets[0] as number }
-      return {
-        ...start,
-        offset: offsets[partition] as number,
-        merged: { ...merged, task: { ...merged.task, offsets } },
-      }
+      const merged = start.merged?.task && { ...start.merged, task: { ...start.merged.task, offsets } }
+      return { ...start, offset: offsets[merged ? start.partition : 0] as number, ...(merged && { merged }) }
     })
   }
 
   /** Waits until a record may be available, but for at most `ms`. */
   async wait(ms: number): Promise<void> {
-    if (!this.isWoken) await this.sleep(ms)
+    if (!this.isWoken) {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      const timer = this.deps.world.after(ms, (this.wake = resolve))
+      await promise
+      timer.cancel()
+    }
     this.isWoken = false
   }
 
@@ -165,7 +165,8 @@ export class Inputs {
     this.wake?.()
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
+    this.changed()
     for (const input of this.all) input.close()
   }
 
@@ -192,21 +193,6 @@ export class Inputs {
     return true
   }
 
-  private sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const end = (): void => {
-        timer.cancel()
-        this.wake = null
-        resolve()
-      }
-      const timer = this.deps.world.after(ms, () => {
-        for (const input of this.all) input.skipMarkers()
-        end()
-      })
-      this.wake = end
-    })
-  }
-
   /** Fetches the end offsets of all partitions, unless a request is under way. */
   private async fetchEndOffsets(): Promise<void> {
     if (this.isFetchingEnds) return
@@ -228,7 +214,6 @@ export class Inputs {
       world.after(held.length > 0 ? PAUSE_MS.held : PAUSE_MS.usual, () => {
         for (const [at, input] of this.all.entries()) {
           const end = ends[at]
-          input.skipMarkers()
           if (typeof end === 'number')
             input.noteEnd(end, requestedAt, overdue.includes(input) ? (stable[at] ?? end) : end)
         }

@@ -12,7 +12,7 @@ import { canonicalEncoding, encodeKeys } from '../partitions/key-encoder.ts'
 
 /** How far the merge looks ahead in one partition, and in all of them together. */
 const LOOKAHEAD_BYTES = { partition: 1 << 20, topic: 32 << 20 }
-/** The approximate memory of a record without its key, value and headers. */
+/** The approximate memory of a batch, or of a record without its key, value and headers. */
 const RECORD_BYTES = 100
 
 interface Entry {
@@ -46,7 +46,7 @@ export interface Fetched {
 }
 
 export function withSize(records: readonly ConsumedRecord[]): Fetched {
-  let bytes = 0
+  let bytes = RECORD_BYTES
   for (const { key, value, headers } of records) {
     bytes += RECORD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
     for (const header of headers) bytes += header.value?.length ?? 0

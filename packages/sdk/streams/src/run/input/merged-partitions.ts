@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events'
 import type { Assignment, ConsumedRecord } from '@millrace/client'
 import { checkReached } from '../state/restore.ts'
 import type { Placements } from '../partitions/placements.ts'
@@ -62,12 +63,10 @@ export async function* readProcessed(
   position: InputPosition,
   signal: AbortSignal,
 ): AsyncGenerator<readonly ConsumedRecord[]> {
-  const ends = eachPartition(position)
-  const backlogs = ends.map(({ offset: end, ...assignment }) => ({ assignment, end }))
+  const backlogs = eachPartition(position).map(({ offset: to, ...own }) => ({ assignment: { ...own, to }, end: to }))
   for await (const records of readMerged(deps, backlogs, signal)) {
-    const before = records.filter((record) => record.offset < (ends[record.partition]?.offset ?? 0))
-    const tasks = await deps.placements.tasksOf(position.topic, before)
-    yield before.filter((_, at) => tasks[at] === position.partition)
+    const tasks = await deps.placements.tasksOf(position.topic, records)
+    yield records.filter((_, at) => tasks[at] === position.partition)
   }
   signal.throwIfAborted()
 }
@@ -92,35 +91,29 @@ export async function* followMerged(
   starts: ReadonlyMap<string, readonly number[]>,
   signal: AbortSignal,
 ): AsyncGenerator<readonly ConsumedRecord[]> {
+  using opened = new DisposableStack()
   const all = Array.from(starts, ([topic, offsets]) => {
     const merged = { task: { offsets, rewinds: [] }, starts: [], shown: new Map() }
     const position = { topic, partition: 0, offset: offsets[0] ?? 0, ...(offsets.length > 1 && { merged }) }
-    return new Inputs({ ...deps, watch: { outage: { isRecent: false } } }, [position], deps.idleMs / 2)
+    return opened.use(new Inputs({ ...deps, watch: { outage: { isRecent: false } } }, [position], deps.idleMs / 2))
   })
   const waits = new Map<Inputs, Promise<unknown>>()
-  const wake = (): void => all.forEach((inputs) => inputs.changed())
-  signal.addEventListener('abort', wake)
-  try {
-    while (!signal.aborted) {
-      for (const inputs of all) {
-        if (waits.has(inputs)) continue
-        const taken: ConsumedRecord[] = []
-        for (let [head] = inputs.heads(); head && taken.length < MAX_BATCH_RECORDS; [head] = inputs.heads()) {
-          inputs.consume(head)
-          taken.push(head)
-        }
-        if (taken.length > 0) yield taken
-        if (taken.length === MAX_BATCH_RECORDS) inputs.changed()
-        waits.set(
-          inputs,
-          inputs.wait(POLL_MS).then(() => waits.delete(inputs)),
-        )
+  using _ = addAbortListener(signal, () => all.forEach((inputs) => inputs.changed()))
+  while (!signal.aborted) {
+    for (const inputs of all) {
+      if (waits.has(inputs)) continue
+      const taken: ConsumedRecord[] = []
+      for (let [head] = inputs.heads(); head && taken.length < MAX_BATCH_RECORDS; [head] = inputs.heads()) {
+        inputs.consume(head)
+        taken.push(head)
       }
-      if (waits.size === all.length) await Promise.race(waits.values())
+      if (taken.length > 0) yield taken
+      if (taken.length === MAX_BATCH_RECORDS) inputs.changed()
+      waits.set(
+        inputs,
+        inputs.wait(POLL_MS).then(() => waits.delete(inputs)),
+      )
     }
-  } finally {
-    signal.removeEventListener('abort', wake)
-    wake()
-    for (const inputs of all) inputs.close()
+    if (waits.size === all.length) await Promise.race(waits.values())
   }
 }

@@ -6,7 +6,7 @@ import { isPlausible } from '../../task/event-time.ts'
 import type { ForeignRecord } from '../../task/merged-watermark.ts'
 import { coalesce } from '../coalesce.ts'
 import type { World } from '../world.ts'
-import { type Feed, type InputPosition, openFeed } from './input.ts'
+import { type Batch, type Feed, type InputPosition, openFeed } from './input.ts'
 import { type Fetched, withSize } from './merge-order.ts'
 
 /** How much the readers of all partitions of a topic keep for slower tasks. Each keeps at least one batch. */
@@ -24,8 +24,7 @@ export interface SharedReadersDeps {
   readonly windowBytes?: number
 }
 
-interface Batch extends Fetched {
-  readonly end: number
+interface SharedBatch extends Batch, Fetched {
   readonly byTask: ReadonlyMap<number, readonly ConsumedRecord[]>
   /** Stands for the records of other tasks, so that each task's offset and watermark reach the end of the batch. */
   readonly foreign: ForeignRecord
@@ -51,7 +50,6 @@ export class SharedReaders {
     const readers = getOrInsert(this.readers, `${topicId} ${position.partition}`, () => new Set())
     const cursor = { offset: position.offset }
     let [reader, isClosed]: [Reader | undefined, boolean] = [undefined, false]
-    let batch: Batch | undefined
     const leave = (): unknown => reader?.leave(cursor) === 0 && readers.delete(reader)
     return {
       next: async () => {
@@ -61,15 +59,14 @@ export class SharedReaders {
         if (covering !== reader) leave()
         reader = covering ?? new Reader(this.deps, { ...position, offset }, size)
         readers.add(reader)
-        batch = await reader.batchAt(cursor)
+        const batch = await reader.batchAt(cursor)
         if (batch === undefined) return undefined
         cursor.offset = batch.end
         const own = batch.byTask.get(task) ?? []
-        const records = (own[0]?.offset ?? offset) < offset ? own.filter((record) => record.offset >= offset) : own
-        return records.at(-1)?.offset === batch.end - 1 ? records : [...records, batch.foreign]
+        const all = own.at(-1) === batch.records.at(-1) ? own : [...own, batch.foreign]
+        const records = (all[0]?.offset ?? offset) < offset ? all.filter((record) => record.offset >= offset) : all
+        return { records, end: batch.end, fetched: batch }
       },
-      position: () => reader?.positionAfter(cursor.offset),
-      lastFetched: () => batch,
       close: () => {
         isClosed = true
         leave()
@@ -93,13 +90,12 @@ class Reader {
   private readonly maxBytes: number
   private readonly openedAt: number
   private readonly cursors = new Set<Cursor>()
-  private readonly batches: Batch[] = []
+  private readonly batches: SharedBatch[] = []
   /** The offsets from which and up to which `batches` has all records. */
   private from: number
   private end: number
   private bytes = 0
-  private reading: Promise<Batch | undefined> | null = null
-  private isFetching = false
+  private reading: Promise<SharedBatch | undefined> | null = null
   private hasFailed = false
 
   constructor(deps: SharedReadersDeps, position: InputPosition, partitions: number) {
@@ -123,23 +119,16 @@ class Reader {
   }
 
   /** Resolves with the batch that has a task's next record, which the reader must cover. */
-  async batchAt(cursor: Cursor): Promise<Batch | undefined> {
+  async batchAt(cursor: Cursor): Promise<SharedBatch | undefined> {
     this.cursors.add(cursor)
     return this.batches.find(({ end }) => end > cursor.offset) ?? (this.reading ??= this.read())
   }
 
-  /** See `Feed.position`. */
-  positionAfter(offset: number): number | undefined {
-    return this.isFetching && offset === this.end ? this.feed.position() : undefined
-  }
-
-  private async read(): Promise<Batch | undefined> {
+  private async read(): Promise<SharedBatch | undefined> {
     try {
-      this.isFetching = true
-      const records = await this.feed.next()
-      this.isFetching = false
-      if (records === undefined) return undefined
-      const batch = divide(records, await this.deps.tasksOf(this.topic, records), this.deps.world.wallMs())
+      const next = await this.feed.next()
+      if (next === undefined) return undefined
+      const batch = divide(next, await this.deps.tasksOf(this.topic, next.records), this.deps.world.wallMs())
       this.append(batch)
       this.reading = null
       return batch
@@ -149,7 +138,7 @@ class Reader {
     }
   }
 
-  private append(batch: Batch): void {
+  private append(batch: SharedBatch): void {
     const { batches } = this
     const isStarting = this.deps.world.now() - this.openedAt < START_MS
     const passed = isStarting ? -1 : Math.min(...this.cursors.values().map(({ offset }) => offset))
@@ -164,19 +153,14 @@ class Reader {
   }
 }
 
-function divide(records: readonly ConsumedRecord[], tasks: readonly number[], now: number): Batch {
+function divide({ records, end }: Batch, tasks: readonly number[], now: number): SharedBatch {
   let latest: ConsumedRecord | undefined
   for (const record of records) {
     const { value, timestamp } = record
     if (value !== null && timestamp >= (latest?.timestamp ?? -1) && isPlausible(timestamp, now)) latest = record
   }
-  const { topic, partition, offset } = records.at(-1) as ConsumedRecord
+  const { topic = '', partition = 0, offset = -1 } = records.at(-1) ?? {}
   const { value = null, timestamp = -1, headers = [] } = latest ?? {}
   const foreign = { topic, partition, offset, key: null, value, timestamp, headers, isForeign: true } as const
-  return {
-    ...withSize(records),
-    end: offset + 1,
-    byTask: Map.groupBy(records, (_, at) => tasks[at] as number),
-    foreign,
-  }
+  return { ...withSize(records), end, byTask: Map.groupBy(records, (_, at) => tasks[at] as number), foreign }
 }

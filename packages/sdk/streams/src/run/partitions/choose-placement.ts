@@ -53,13 +53,17 @@ interface Facts extends Plan {
   readonly isOrdered: boolean
 }
 
+export async function readPlacements({ client, topology }: PlanDeps): Promise<TopicPlacements> {
+  return (await storedVersion(client, topology.name))?.description.placements ?? {}
+}
+
 /** Completes the stored placements for this version, without storing anything. */
 export async function planPlacements(deps: PlanDeps, stored: TopicPlacements = {}): Promise<Plan> {
   try {
     return await plan(deps, stored)
   } catch (error) {
     // Another worker that starts at the same time may have decided first, and may already have written state.
-    const { placements = {} } = (await storedVersion(deps.client, deps.topology.name))?.description ?? {}
+    const placements = await readPlacements(deps)
     if (isDeepStrictEqual(placements, stored)) throw error
     return plan(deps, placements)
   }
@@ -84,9 +88,8 @@ async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
       ({ topic, partitioner }) => partitioner === undefined && lineage.dependsOnPartitionOrder(topic),
     )
     // A join behind a repartition topic needs the records in the order of their times, which only one writer keeps.
-    const isJoined =
-      inputs.every(({ topic, partitioner }) => !partitioner && !placementOf(stored, topic)?.partitioner) &&
-      inputs.some(({ topic }) => feedsLookup(topology, topic))
+    const isFree = inputs.every(({ topic, partitioner }) => !partitioner && !placementOf(stored, topic)?.partitioner)
+    const isJoined = isFree && inputs.some(({ topic }) => feedsLookup(topology, topic))
     const limit = Math.min(
       (isOrdered || isJoined) && !changelogs.some((topic) => sizes.has(topic)) ? 1 : Infinity,
       ...[...topicsOf(group), ...changelogs].flatMap((own) => counts.get(own) ?? sizes.get(own) ?? []),

@@ -17,9 +17,9 @@ import type { CommitRecord } from '../commit/outputs.ts'
 import { coalesce } from '../coalesce.ts'
 import { leaderless } from '../input/logs.ts'
 import { findTopics } from '../topics.ts'
-import { storedVersion, storeProposal, withProposal } from '../versions/stored-topology.ts'
+import { storeProposal, withProposal } from '../versions/stored-topology.ts'
 import type { World } from '../world.ts'
-import type { PlanDeps } from './choose-placement.ts'
+import { type PlanDeps, readPlacements } from './choose-placement.ts'
 import { countPartitions, type Plan, refusal } from './counts.ts'
 import { canonicalEncoding, findTasks, keyEncoder, partitionBy } from './key-encoder.ts'
 
@@ -40,7 +40,7 @@ export class Placements {
   private readonly inputs: readonly string[]
   /** For each repartition topic whose records the producer would misplace, the placement that they follow instead. */
   private readonly routes = new Map<string, Placement>()
-  private readonly hasGrown = coalesce(() => this.findGrowth())
+  private readonly findInputs = coalesce(() => findTopics(this.deps.client, this.inputs, { timeoutMs: CONFIRM_MS }))
   private plan: Plan = { placements: {}, sizes: new Map() }
   /** The end offset of the topology's topic when it was last read. */
   private readUntil = -1
@@ -82,7 +82,7 @@ export class Placements {
   /** Stores what a plan adds, unless another worker has decided first. Returns the resulting count of each topic. */
   async adopt({ placements: proposal, sizes }: Plan): Promise<Map<string, number>> {
     const { world, client, topology } = this.deps
-    const stored = await this.readStored()
+    const stored = await readPlacements(this.deps)
     const isNew = !isDeepStrictEqual(withProposal(stored, proposal), stored)
     const placements = isNew ? await storeProposal(client, topology.name, { id: world.uuid(), proposal }) : stored
     const counts = countPartitions(topology, { placements, sizes })
@@ -105,7 +105,7 @@ export class Placements {
     const [end] = await client.admin.partitionOffsets([{ topic, partition: 0 }], 'latest', options)
     if (typeof end !== 'number') throw leaderless(topic, 0)
     if (end === this.readUntil) return false
-    const stored = await this.readStored()
+    const stored = await readPlacements(this.deps)
     const generation = (all: TopicPlacements, input: string): number => placementOf(all, input)?.generation ?? 0
     if (this.inputs.some((input) => generation(stored, input) > generation(this.all, input))) return true
     this.readUntil = end
@@ -117,7 +117,8 @@ export class Placements {
    * call, so no record that a task has read by then can have overtaken one in a partition that it does not know of.
    */
   async confirm(revision: number): Promise<void> {
-    if ((await this.hasGrown()) || revision !== this.revision) throw new OutdatedTask()
+    const hasGrown = (await this.findInputs()).some(({ name, partitions }) => partitions.length > this.size(name))
+    if (hasGrown || revision !== this.revision) throw new OutdatedTask()
   }
 
   /** Returns the partition of the task that has a key's state, or undefined if the producer's choice decides. */
@@ -169,15 +170,6 @@ export class Placements {
     if (partitioner !== 'murmur2' || (fields ?? isSpaced ?? isAscii) !== undefined) return true
     const canonical = canonicalEncoding(this.sourceOf(topic).key).encoding
     return encoding !== undefined && (sink.partitionKey === undefined || encoding !== canonical)
-  }
-
-  private async findGrowth(): Promise<boolean> {
-    const present = await findTopics(this.deps.client, this.inputs, { timeoutMs: CONFIRM_MS })
-    return present.some(({ name, partitions }) => partitions.length > this.size(name))
-  }
-
-  private async readStored(): Promise<TopicPlacements> {
-    return (await storedVersion(this.deps.client, this.deps.topology.name))?.description.placements ?? {}
   }
 
   private groupOf(topic: string): KeyGroup | undefined {

@@ -238,7 +238,7 @@ export class TaskLoop implements Disposable {
   /** Closes the consumers, and ignores the results of pending calls. */
   [Symbol.dispose](): void {
     this.disposed.abort()
-    this.inputs.close()
+    this.inputs[Symbol.dispose]()
     this.task.end()
   }
 

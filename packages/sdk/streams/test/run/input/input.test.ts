@@ -3,10 +3,11 @@ import { expect, it } from 'vitest'
 import { Input, openFeed } from '../../../src/run/input/input.ts'
 
 it('keeps reading when a task consumes a batch in the microtask after it has arrived', async () => {
+  const next = { offset: 0 }
   async function* batches(): AsyncGenerator<readonly { offset: number }[]> {
-    for (let offset = 0; offset < 10; offset++) yield [{ offset }]
+    while (next.offset < 10) yield [{ offset: next.offset++ }]
   }
-  const client = { consumer: () => ({ batches }) } as unknown as Client
+  const client = { consumer: () => ({ batches, position: [next] }) } as unknown as Client
   const position = { topic: 'orders', partition: 0, offset: 0 }
   const input = new Input(openFeed(client, position), position, {
     changed: () => undefined,

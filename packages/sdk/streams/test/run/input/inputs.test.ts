@@ -15,7 +15,7 @@ const DEPS = {
 
 it("a task's clock pauses while it cannot tell whether its inputs are idle", async () => {
   await using cluster = await createTestCluster({ topics: { lines: {} } })
-  const inputs = new Inputs({ ...DEPS, client: cluster.client }, [{ topic: 'lines', partition: 0, offset: 0 }], 200)
+  using inputs = new Inputs({ ...DEPS, client: cluster.client }, [{ topic: 'lines', partition: 0, offset: 0 }], 200)
   const behindMs = (): number => Date.now() - inputs.clock()
   await expect.poll(behindMs).toBeLessThan(10)
   cluster.kill(1)
@@ -23,19 +23,17 @@ it("a task's clock pauses while it cannot tell whether its inputs are idle", asy
   expect(behindMs()).toBeGreaterThan(400)
   await cluster.start(1)
   await expect.poll(behindMs).toBeLessThan(10)
-  inputs.close()
 })
 
 it("a task's clock does not jump when the system clock is corrected", async () => {
   await using cluster = await createTestCluster({ topics: { lines: {} } })
-  const inputs = new Inputs({ ...DEPS, client: cluster.client }, [{ topic: 'lines', partition: 0, offset: 0 }], 60_000)
+  using inputs = new Inputs({ ...DEPS, client: cluster.client }, [{ topic: 'lines', partition: 0, offset: 0 }], 60_000)
   const before = inputs.clock()
   const now = Date.now
   const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + 3_600_000)
   const after = inputs.clock()
   clock.mockRestore()
   expect(after - before).toBeLessThan(1_800_000)
-  inputs.close()
 })
 
 it('a record waits for the transactions that were open when it arrived, but not for later ones', async () => {
@@ -55,7 +53,7 @@ it('a record waits for the transactions that were open when it arrived, but not 
   }
   const commitFirst = await begin('0')
   const partitions = ['orders', 'prices'].map((topic) => ({ topic, partition: 0, offset: 0 }))
-  const inputs = new Inputs({ ...DEPS, client: cluster.client }, partitions, 60_000)
+  using inputs = new Inputs({ ...DEPS, client: cluster.client }, partitions, 60_000)
   const mayProcess = async (): Promise<boolean> => {
     await inputs.wait(20)
     const heads = inputs.heads()
@@ -67,7 +65,6 @@ it('a record waits for the transactions that were open when it arrived, but not 
   await commitFirst()
   await expect.poll(mayProcess, { interval: 1 }).toBe(true)
   await commitSecond()
-  inputs.close()
 })
 
 it('waits for an open transaction long after another one was aborted', async () => {
@@ -78,7 +75,7 @@ it('waits for an open transaction long after another one was aborted', async () 
   await cluster.send('orders', [{ value: 'order' }])
   await using producer = cluster.client.producer({ transactionalId: 'prices' })
   const partitions = ['orders', 'prices'].map((topic) => ({ topic, partition: 0, offset: 0 }))
-  const inputs = new Inputs({ ...DEPS, client: cluster.client }, partitions, 60_000)
+  using inputs = new Inputs({ ...DEPS, client: cluster.client }, partitions, 60_000)
   const now = performance.now.bind(performance)
   let skippedMs = 0
   using _ = vi.spyOn(performance, 'now').mockImplementation(() => now() + skippedMs)
@@ -103,7 +100,6 @@ it('waits for an open transaction long after another one was aborted', async () 
     await expectToWait()
   })
   await expect.poll(() => inputs.heads()).toHaveLength(2)
-  inputs.close()
 })
 
 it('an event waits for a row that was written just before it, although the table is fetched more slowly', async () => {
@@ -123,7 +119,7 @@ it('an event waits for a row that was written just before it, although the table
   // The whole test takes a few milliseconds on this clock.
   const world = { ...PROCESS, now: () => performance.now() / 10_000 }
   const partitions = ['orders', 'prices'].map((topic) => ({ topic, partition: 0, offset: 0 }))
-  const inputs = new Inputs({ ...DEPS, world, client }, partitions, 60_000)
+  using inputs = new Inputs({ ...DEPS, world, client }, partitions, 60_000)
   await expect.poll(() => inputs.heads()).toHaveLength(1)
   for (const head of inputs.heads()) inputs.consume(head)
   await cluster.send('prices', [{ value: 'price' }])
@@ -135,5 +131,4 @@ it('an event waits for a row that was written just before it, although the table
   }
   fetched.resolve()
   await expect.poll(() => inputs.heads()).toHaveLength(2)
-  inputs.close()
 })

@@ -1,7 +1,7 @@
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { streams } from '@millrace/streams'
 import { expect, it, vi } from 'vitest'
-import type { Feed } from '../../../src/run/input/input.ts'
+import type { Batch, Feed } from '../../../src/run/input/input.ts'
 import { Inputs } from '../../../src/run/input/inputs.ts'
 import { SharedReaders } from '../../../src/run/input/shared-readers.ts'
 import { PROCESS } from '../../../src/run/process-world.ts'
@@ -30,7 +30,7 @@ function openTasks(client: Client, windowBytes: number, from: (task: number) => 
 
 async function readUntil(task: Task, end: number): Promise<void> {
   while (task.reached < end)
-    for (const record of (await task.feed.next()) ?? []) {
+    for (const record of (await task.feed.next())?.records ?? []) {
       if (!isForeign(record)) task.offsets.push(record.offset)
       task.reached = record.offset + 1
     }
@@ -53,6 +53,24 @@ it.each([1, 2, 3])('gives each task its records once, however far the tasks are 
   }
 })
 
+it('passes transaction markers and aborted records, wherever a task begins', async () => {
+  await using cluster = await startCluster({ topics: { events: {} } })
+  await using producer = cluster.client.producer({ transactionalId: 'writer' })
+  const record = { topic: 'events', value: '' }
+  await producer.transaction((open) => open.send(record))
+  const tasks = openTasks(cluster.client, 500, (task) => task)
+  const aborted = producer.transaction((open) => open.send(record).then(() => Promise.reject(new Error('cancelled'))))
+  await expect(aborted).rejects.toThrow('cancelled')
+  for (const task of tasks)
+    while (task.reached < 4) {
+      const { records, end } = (await task.feed.next()) as Batch
+      task.offsets.push(...records.map(({ offset }) => offset))
+      task.reached = end
+    }
+  for (const { feed } of tasks) feed.close()
+  expect(tasks.map(({ offsets }) => offsets)).toEqual([[0], [], []])
+})
+
 it('reads a partition once for the tasks that keep pace', async () => {
   await using cluster = await startCluster({ topics: { events: {} } })
   using opened = vi.spyOn(cluster.client, 'consumer')
@@ -73,7 +91,7 @@ it('waits only a few times for an idle partition while it reads a backlog of sma
   const deps = { world: PROCESS, client, settings: { clock: null, log: LOG }, watch: { outage: { isRecent: false } } }
   const merged = { task: { offsets: [0, 0], rewinds: [0, 0] }, starts: [], shown: new Map() }
   const position = { topic: 'events', partition: 0, offset: 0, merged }
-  const inputs = new Inputs(
+  using inputs = new Inputs(
     { ...deps, topology: collecting().topology(), idleMs: 60_000, shared: { readers } },
     [position],
     60_000,
@@ -89,7 +107,6 @@ it('waits only a few times for an idle partition while it reads a backlog of sma
     await inputs.wait(20)
     for (const head of inputs.heads()) inputs.consume(head)
   }
-  inputs.close()
   expect(checks.mock.calls.length).toBeLessThan(20)
 })
 
@@ -105,13 +122,12 @@ it.each(['events', 'others'])(
     const deps = { world: PROCESS, client, settings: { clock: null, log: LOG }, watch: { outage: { isRecent: false } } }
     const merged = { task: { offsets: [0, 0], rewinds: [0, 0] }, starts: [], shown: new Map() }
     const positions = ['events', 'others'].map((name) => ({ topic: name, partition: 0, offset: 0, merged }))
-    const inputs = new Inputs({ ...deps, topology: app.topology(), idleMs: 60_000, shared }, positions, 60_000)
+    using inputs = new Inputs({ ...deps, topology: app.topology(), idleMs: 60_000, shared }, positions, 60_000)
     await cluster.send('events', [{ value: 'own', partition: 0 }])
     await expect.poll(() => inputs.heads()).toHaveLength(1)
     await cluster.send(topic, [{ value: 'foreign', partition: 1 }])
     await expect.poll(() => inputs['all'].filter(({ head }) => head !== undefined)).toHaveLength(2)
     for (const head of inputs.heads().filter(isForeign)) inputs.consume(head)
     expect(inputs.heads()).toMatchObject([{ topic: 'events', partition: 0 }])
-    inputs.close()
   },
 )
