@@ -88,7 +88,9 @@ async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
       ({ topic, partitioner }) => partitioner === undefined && lineage.dependsOnPartitionOrder(topic),
     )
     // A join behind a repartition topic needs the records in the order of their times, which only one writer keeps.
-    const isFree = inputs.every(({ topic, partitioner }) => !partitioner && !placementOf(stored, topic)?.partitioner)
+    const isFree = group.sources.every(({ role, topic, partitioner }) =>
+      role === 'repartition' ? !counts.has(topic) : !partitioner && !placementOf(stored, topic)?.partitioner,
+    )
     const isJoined = isFree && inputs.some(({ topic }) => feedsLookup(topology, topic))
     const limit = Math.min(
       (isOrdered || isJoined) && !changelogs.some((topic) => sizes.has(topic)) ? 1 : Infinity,

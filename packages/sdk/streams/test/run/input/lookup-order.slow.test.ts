@@ -84,6 +84,21 @@ it('a backlog that is joined by the option key sees the prices of its time', asy
   expect(await joined(cluster, 2)).toEqual(each('b1 c2'))
 })
 
+it('leaves an input its tasks if it is joined with a repartition topic of a given size', async () => {
+  await using cluster = await startCluster({ topics: { ...topics, taxes: { partitions: 3 } } })
+  await cluster.send('taxes', placed('%', 3))
+  await write(cluster, '1a')
+  const app = streams('app')
+  app
+    .stream('events', { value: text })
+    .repartition('moved', { partitions: 3 })
+    .join('taxed', app.table('taxes', { value: text }), {}, (event, tax) => event + tax)
+    .join('priced', app.table('prices', { value: text }), { key: () => 'key-0' }, (event, price) => event + price)
+    .to('out', text)
+  await using _ = await start(cluster, app)
+  expect(await joined(cluster, 1)).toEqual(each('a%1'))
+})
+
 it.each(['events', 'prices'] as const)('write times decide if the %s are repartitioned', async (side) => {
   await using cluster = await startCluster({ topics })
   await write(cluster, 'a1b2c3')
