@@ -172,9 +172,9 @@ it.each(['no state', 'state that a hash explains'])(
   'keyBy keeps the order of a partition that a producer has chosen, after an upgrade with %s',
   async (state) => {
     await using cluster = await startCluster({ topics, timeoutMs: 120_000 })
-    const inOne: Parameters<typeof send>[2] = ['text', () => 1, 3]
-    const counted = IDS.find((id) => client.partitionOfKey(Buffer.from(`${id}`), 3) === 1)
-    const before = state === 'no state' ? [] : [{ key: `${counted}`, value: 'counted', partition: 1 }]
+    const inOne: Parameters<typeof send>[2] = ['text', () => 2, 3]
+    const counted = IDS.find((id) => client.partitionOfKey(Buffer.from(`${id}`), 3) === 2)
+    const before = state === 'no state' ? [] : [{ key: `${counted}`, value: 'counted', partition: 2 }]
     await send(cluster, 'a', inOne)
     if (before.length > 0) await cluster.send('events', before)
     await using first = await run(cluster, rekeying(await released(LAST_RELEASE)))
