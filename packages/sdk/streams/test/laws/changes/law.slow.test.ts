@@ -8,6 +8,8 @@ const FOUND = {
   19: 'changing partitioners',
   30: 'JSON keys with spaces',
   35: 'a skipped record',
+  42: 'a repartitioned stream in a backlog',
+  55: 'a repartitioned table in a backlog',
 }
 
 const cluster = await clusterForLaw()
