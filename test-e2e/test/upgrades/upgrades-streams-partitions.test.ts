@@ -182,7 +182,8 @@ it.each(['no state', 'state that a hash explains'])(
     await first.close()
     await send(cluster, 'b', inOne)
     const refusal = { fix: expect.stringContaining("set partitioner: 'custom' for events") as unknown }
-    if (before.length > 0) await expect(run(cluster, rekeying(PRESENT))).rejects.toMatchObject(refusal)
+    const { refusals } = await rekeying(PRESENT).check(cluster.connection)
+    expect(refusals).toMatchObject(before.map(() => refusal))
     await using _ = await run(cluster, rekeying(PRESENT, before.length > 0 ? { partitioner: 'custom' } : {}))
     const found = await cluster.records('out', { count: 2 * IDS.length + before.length })
     expect(found.map(({ value }) => value)).toEqual([...IDS, ...before.map(({ key }) => key), ...IDS].map(String))

@@ -27,7 +27,7 @@ interface OrderFacts {
 
 /**
  * Refuses an upgrade from state per partition, or a version that adds the `keyBy`, if the records of a partition would
- * reach different tasks. An input that has grown, or that was already merged for that `keyBy`, has no such order to lose.
+ * reach different tasks. An input that has grown, or that was already merged for a `keyBy`, has no such order to lose.
  */
 export async function checkPartitionOrder(
   { client, topology: { name } }: { readonly client: Client; readonly topology: Topology },

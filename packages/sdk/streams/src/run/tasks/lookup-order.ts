@@ -6,7 +6,9 @@ import { inputsOf, readsTopic, storesOf, type SubTopology, type Topology } from 
 import { readMarker } from '../../task/event-time.ts'
 import { isForeign } from '../../task/merged-watermark.ts'
 import type { OutputRecord } from '../../task/task-options.ts'
+import type { Task } from '../../task/task.ts'
 import { NO_LIMITS, ownTime, rejectionReason, type TopicLimits, withAnyTime } from '../../task/topic-limits.ts'
+import type { WrittenTopics } from '../commit/written-topics.ts'
 import type { PartitionCounts } from '../partitions/counts.ts'
 
 /** Returns the sources from which rows reach the last nodes, through any repartition topics, in topological order. */
@@ -59,10 +61,9 @@ interface LookupOrderDeps {
   readonly topology: Topology
   readonly subTopology: SubTopology
   readonly counts: PartitionCounts
-  readonly limits: (topic: string) => TopicLimits
+  readonly written: Pick<WrittenTopics, 'limits'>
   readonly now: () => number
-  /** Returns the watermark of a topic that the task reads. */
-  readonly watermark: (topic: string) => number
+  readonly task: Pick<Task, 'eventTimes'>
 }
 
 /** Orders the records of a task that runs such a join, or that writes the stream of one to a repartition topic. */
@@ -103,7 +104,7 @@ export class LookupOrder {
     const goesBefore = ({ topic, timestamp }: ConsumedRecord): boolean =>
       (this.tables.has(topic) && timestamp <= first.timestamp) ||
       // Until the watermark has passed the record, an earlier row of another writer can follow this one.
-      (this.unsorted.has(topic) && this.deps.watermark(topic) <= first.timestamp)
+      (this.unsorted.has(topic) && (this.deps.task.eventTimes().get(topic) ?? -Infinity) <= first.timestamp)
     const next = (this.streams.has(first.topic) ? heads.find(goesBefore) : undefined) ?? first
     this.writtenAt = next.timestamp
     return next
@@ -115,7 +116,7 @@ export class LookupOrder {
     if (writtenAt <= record.timestamp || !this.stamped.has(record.topic)) return record
     const hasHeader = ownTime(record) !== record
     const stamped = hasHeader ? { ...record, timestamp: writtenAt } : withAnyTime(record, NO_PAST, writtenAt)
-    return rejectionReason(this.deps.limits(record.topic), stamped, this.deps.now()) === null ? stamped : record
+    return rejectionReason(this.deps.written.limits(record.topic), stamped, this.deps.now()) === null ? stamped : record
   }
 }
 

@@ -106,7 +106,6 @@ export class TaskLoop implements Disposable {
   private readonly task: Task
   private readonly inputs: Inputs
   private readonly lookups: LookupOrder | null
-  private readonly disposed = new AbortController()
   private readonly written: WrittenTopics
   private readonly markers: MarkerWriter
   private readonly failures: Failures
@@ -173,14 +172,9 @@ export class TaskLoop implements Disposable {
       times: progress.times,
       adopting: progress.adopting,
     })
-    const upstream = upstreamWaits(deps, { signal: this.disposed.signal, changed: () => this.inputs.changed() })
+    const upstream = upstreamWaits(deps, { signal: deps.ending, changed: () => this.inputs.changed() })
     this.inputs = new Inputs({ ...deps, upstream }, progress.offsets, idleMs / 2)
-    this.lookups = LookupOrder.create({
-      ...deps,
-      limits: (topic) => written.limits(topic),
-      now: () => this.wallClock,
-      watermark: (topic) => this.task.eventTimes().get(topic) ?? -Infinity,
-    })
+    this.lookups = LookupOrder.create({ ...deps, written, task: this.task, now: () => this.wallClock })
     this.committed = deps.mustCommit === true ? '' : positionText(progress.offsets, progress.adopting ?? [])
     this.progress = progress
   }
@@ -237,7 +231,6 @@ export class TaskLoop implements Disposable {
 
   /** Closes the consumers, and ignores the results of pending calls. */
   [Symbol.dispose](): void {
-    this.disposed.abort()
     this.inputs[Symbol.dispose]()
     this.task.end()
   }
@@ -397,13 +390,8 @@ export class TaskLoop implements Disposable {
     const { records } = this
     this.records = []
     this.bytes = 0
-    const progress = {
-      ...this.progress,
-      offsets,
-      times,
-      adopting,
-      ends: this.changelogEnds(deps.state.position, changes),
-    }
+    const ends = this.changelogEnds(deps.state.position, changes)
+    const progress = { ...this.progress, offsets, times, adopting, ends }
     const sent = await deps.outputs.commit({
       records,
       changes: this.commitRecords.ofChanges(changes, this.wallClock),

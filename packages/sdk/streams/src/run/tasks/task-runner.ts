@@ -222,6 +222,8 @@ export class TaskRunner {
       this.state = null
       this.running = null
       if (this.restarting.signal.aborted) this.status = { ...this.status, state: 'starting' }
+      // After an error, the loop may still be waiting for upstream tasks.
+      this.restarting.abort()
       await outputs.close()
     }
   }
