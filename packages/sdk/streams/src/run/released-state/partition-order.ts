@@ -50,7 +50,7 @@ export async function checkPartitionOrder(
       if ((await findTasks(source, placement, records)).some((task, at) => task !== records[at]?.partition))
         throw refusal(
           `The state of ${name} divides the keys of ${topic} in another way than its producers do, so keyBy would lose the order of a partition.`,
-          `${wayOut} To keep both orders, ${START_AGAIN}.`,
+          [wayOut, `To keep both orders, ${START_AGAIN}.`].join(' '),
         )
   }
 }
