@@ -30,14 +30,13 @@ it('an input behind an open transaction stays unread after the others have stopp
   await using producer = client.producer({ transactionalId: 'prices' })
   await producer.transaction(async (open) => {
     await open.send({ topic: 'prices', value: '3' })
-    const inputs = new Inputs(
+    using inputs = new Inputs(
       deps,
       ['orders', 'prices'].map((topic) => ({ topic, partition: 0, offset: 0 })),
       50,
     )
     while (inputs.heads().length === 0) await inputs.wait(50)
     expect(inputs.unread).toContain('prices')
-    inputs.close()
   })
 })
 
