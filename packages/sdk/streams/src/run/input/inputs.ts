@@ -7,10 +7,10 @@ import type { Topology } from '../../graph/topology.ts'
 import type { Placements } from '../partitions/placements.ts'
 import { isForeign, unreadPartition } from '../../task/merged-watermark.ts'
 import { OutageWatch, type OutageWatchDeps } from '../outage-watch.ts'
+import type { UpstreamWait } from '../tasks/upstream-wait.ts'
 
-/** How long a repartition topic is assumed to stay caught up after a check. Its records have no order to others. */
-const CHECKED_MS = 100
-const RETRY_MS = 5
+/** The pause after a check of the end offsets. It is longer while an open transaction hides records. */
+const PAUSE_MS = { usual: 5, held: 100 }
 
 export interface InputsDeps extends OutageWatchDeps {
   readonly client: Client
@@ -20,6 +20,7 @@ export interface InputsDeps extends OutageWatchDeps {
   readonly placements?: Pick<Placements, 'check'>
   readonly shared?: { readonly readers: SharedReaders }
   readonly progress?: { readonly topicIds: Readonly<Record<string, string>> }
+  readonly upstream?: ReadonlyMap<string, UpstreamWait>
 }
 
 /** The partitions that a task reads of one topic. */
@@ -33,18 +34,17 @@ interface TopicInputs {
  * Reads a task's input partitions. The previous record of a key, or the row that an event needs, can be in any of them.
  * A record therefore waits until the other partitions are fetched as far as they reached when it was written.
  */
-export class Inputs {
+export class Inputs implements Disposable {
   private readonly deps: InputsDeps
   private readonly topics: readonly TopicInputs[]
   private readonly all: readonly Input[]
-  private readonly repartitions: ReadonlySet<string>
   private readonly outage: OutageWatch
   private readonly idleMs: number
   private readonly createdAt: number
   /** The wall clock minus the monotonic clock, measured at `createdAt`. */
   private readonly startedAt: number
   private isFetchingEnds = false
-  private wake: (() => void) | null = null
+  private wake: (() => void) | undefined
   private isWoken = false
   private warnedOf = ''
   private failure: { readonly error: unknown } | null = null
@@ -57,9 +57,6 @@ export class Inputs {
     this.createdAt = world.now()
     this.startedAt = world.wallMs() - this.createdAt
     this.idleMs = idleMs
-    this.repartitions = new Set(
-      topology.nodes.flatMap((node) => (node.kind === 'source' && node.role === 'repartition' ? node.topic : [])),
-    )
     const events = { changed: () => this.changed(), failed: (error: unknown) => this.fail(error) }
     this.topics = positions.map((start) => {
       const { topic, partition: task, merged } = start
@@ -146,19 +143,19 @@ export class Inputs {
   get offsets(): readonly InputPosition[] {
     return this.topics.map(({ start, inputs }) => {
       const offsets = inputs.map(({ offset }) => offset)
-      const { partition, merged } = start
-      if (merged?.task === undefined) return { ...start, offset: offsets[0] as number }
-      return {
-        ...start,
-        offset: offsets[partition] as number,
-        merged: { ...merged, task: { ...merged.task, offsets } },
-      }
+      const merged = start.merged?.task && { ...start.merged, task: { ...start.merged.task, offsets } }
+      return { ...start, offset: offsets[merged ? start.partition : 0] as number, ...(merged && { merged }) }
     })
   }
 
   /** Waits until a record may be available, but for at most `ms`. */
   async wait(ms: number): Promise<void> {
-    if (!this.isWoken) await this.sleep(ms)
+    if (!this.isWoken) {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      const timer = this.deps.world.after(ms, (this.wake = resolve))
+      await promise
+      timer.cancel()
+    }
     this.isWoken = false
   }
 
@@ -168,7 +165,8 @@ export class Inputs {
     this.wake?.()
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
+    this.changed()
     for (const input of this.all) input.close()
   }
 
@@ -185,28 +183,14 @@ export class Inputs {
 
   /** Whether all partitions but those of `heads` are fetched as of a time. If not, requests their end offsets. */
   private haveRead(time: number, heads: readonly ConsumedRecord[]): boolean {
-    for (const input of this.all) {
-      if (input.isFull || input.readAsOf > time || heads.includes(input.head as ConsumedRecord)) continue
-      if (this.repartitions.has(input.topic) && input.readAsOf > this.deps.world.now() - CHECKED_MS) continue
-      void this.fetchEndOffsets()
+    for (const { topic, head, isFull, readAsOf } of this.all) {
+      if (isFull || heads.includes(head as ConsumedRecord)) continue
+      const needed = this.deps.upstream?.get(topic)?.(time, readAsOf) ?? time
+      if (readAsOf > needed) continue
+      if (needed < Infinity) void this.fetchEndOffsets()
       return false
     }
     return true
-  }
-
-  private sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const end = (): void => {
-        timer.cancel()
-        this.wake = null
-        resolve()
-      }
-      const timer = this.deps.world.after(ms, () => {
-        for (const input of this.all) input.skipMarkers()
-        end()
-      })
-      this.wake = end
-    })
   }
 
   /** Fetches the end offsets of all partitions, unless a request is under way. */
@@ -227,10 +211,9 @@ export class Inputs {
       for (const input of held) if (input.isMerged) this.warnOfWait(input)
       const overdue = held.filter(({ isMerged }) => !isMerged)
       const stable = overdue.length > 0 ? await client.admin.partitionOffsets(partitions, 'last-stable') : []
-      world.after(held.length > 0 ? CHECKED_MS : RETRY_MS, () => {
+      world.after(held.length > 0 ? PAUSE_MS.held : PAUSE_MS.usual, () => {
         for (const [at, input] of this.all.entries()) {
           const end = ends[at]
-          input.skipMarkers()
           if (typeof end === 'number')
             input.noteEnd(end, requestedAt, overdue.includes(input) ? (stable[at] ?? end) : end)
         }

@@ -1,4 +1,5 @@
-import type { Assignment, ConsumedRecord, Consumer } from '@millrace/client'
+import { addAbortListener } from 'node:events'
+import type { Assignment, ConsumedRecord } from '@millrace/client'
 import { checkReached } from '../state/restore.ts'
 import type { Placements } from '../partitions/placements.ts'
 import { eachPartition, type InputPosition } from './input.ts'
@@ -30,34 +31,28 @@ export async function* readMerged(
 ): AsyncGenerator<readonly ConsumedRecord[]> {
   for (const [topic, partitions] of Map.groupBy(backlogs, ({ assignment }) => assignment.topic)) {
     if (signal.aborted) return
+    using consumers = new DisposableStack()
     const prefetchBytes = Math.ceil(PREFETCH_BYTES / partitions.length)
-    const consumers = partitions.map(({ assignment }) =>
-      client.consumer({ assign: [assignment], until: 'end', prefetchBytes, signal }),
-    )
     const order = new MergeOrder(topology, topic, partitions.length)
     const open = new Set(partitions.map(({ assignment }) => assignment.partition))
-    const refills = partitions.map(({ assignment: { partition }, end }, at) => {
-      const consumer = consumers[at] as Consumer
+    const refills = partitions.map(({ assignment, end }) => {
+      const consumer = client.consumer({ assign: [assignment], until: 'end', prefetchBytes, signal })
       const batches: AsyncIterator<readonly ConsumedRecord[], undefined> = consumer.batches()[Symbol.asyncIterator]()
+      consumers.defer(() => consumer.close())
       return async (): Promise<void> => {
-        while (open.has(partition) && !order.isFull(partition)) {
+        while (open.has(assignment.partition) && !order.isFull(assignment.partition)) {
           const { value } = await batches.next()
           if (value !== undefined) order.add(value, await order.keysOf(value))
-          else if (open.delete(partition) && !signal.aborted) checkReached(consumer, topic, end)
+          else if (open.delete(assignment.partition) && !signal.aborted) checkReached(consumer, topic, end)
         }
       }
     })
-    try {
-      for (;;) {
-        await Promise.all(refills.map((refill) => refill()))
-        const taken = take(order, open, world.wallMs())
-        // Also check the abort signal. An abort closes the consumers, and a closed consumer cannot be told apart from a
-        // consumer that has read its whole partition.
-        if (taken.length === 0 || signal.aborted) break
-        yield taken
-      }
-    } finally {
-      for (const consumer of consumers) consumer.close()
+    for (;;) {
+      await Promise.all(refills.map((refill) => refill()))
+      const taken = take(order, open, world.wallMs())
+      // An abort closes the consumers, and a closed consumer looks like one that has read its whole partition.
+      if (taken.length === 0 || signal.aborted) break
+      yield taken
     }
   }
 }
@@ -68,12 +63,10 @@ export async function* readProcessed(
   position: InputPosition,
   signal: AbortSignal,
 ): AsyncGenerator<readonly ConsumedRecord[]> {
-  const ends = eachPartition(position)
-  const backlogs = ends.map(({ offset: end, ...assignment }) => ({ assignment, end }))
+  const backlogs = eachPartition(position).map(({ offset: to, ...own }) => ({ assignment: { ...own, to }, end: to }))
   for await (const records of readMerged(deps, backlogs, signal)) {
-    const before = records.filter((record) => record.offset < (ends[record.partition]?.offset ?? 0))
-    const tasks = await deps.placements.tasksOf(position.topic, before)
-    yield before.filter((_, at) => tasks[at] === position.partition)
+    const tasks = await deps.placements.tasksOf(position.topic, records)
+    yield records.filter((_, at) => tasks[at] === position.partition)
   }
   signal.throwIfAborted()
 }
@@ -98,35 +91,29 @@ export async function* followMerged(
   starts: ReadonlyMap<string, readonly number[]>,
   signal: AbortSignal,
 ): AsyncGenerator<readonly ConsumedRecord[]> {
+  using opened = new DisposableStack()
   const all = Array.from(starts, ([topic, offsets]) => {
     const merged = { task: { offsets, rewinds: [] }, starts: [], shown: new Map() }
     const position = { topic, partition: 0, offset: offsets[0] ?? 0, ...(offsets.length > 1 && { merged }) }
-    return new Inputs({ ...deps, watch: { outage: { isRecent: false } } }, [position], deps.idleMs / 2)
+    return opened.use(new Inputs({ ...deps, watch: { outage: { isRecent: false } } }, [position], deps.idleMs / 2))
   })
   const waits = new Map<Inputs, Promise<unknown>>()
-  const wake = (): void => all.forEach((inputs) => inputs.changed())
-  signal.addEventListener('abort', wake)
-  try {
-    while (!signal.aborted) {
-      for (const inputs of all) {
-        if (waits.has(inputs)) continue
-        const taken: ConsumedRecord[] = []
-        for (let [head] = inputs.heads(); head && taken.length < MAX_BATCH_RECORDS; [head] = inputs.heads()) {
-          inputs.consume(head)
-          taken.push(head)
-        }
-        if (taken.length > 0) yield taken
-        if (taken.length === MAX_BATCH_RECORDS) inputs.changed()
-        waits.set(
-          inputs,
-          inputs.wait(POLL_MS).then(() => waits.delete(inputs)),
-        )
+  using _ = addAbortListener(signal, () => all.forEach((inputs) => inputs.changed()))
+  while (!signal.aborted) {
+    for (const inputs of all) {
+      if (waits.has(inputs)) continue
+      const taken: ConsumedRecord[] = []
+      for (let [head] = inputs.heads(); head && taken.length < MAX_BATCH_RECORDS; [head] = inputs.heads()) {
+        inputs.consume(head)
+        taken.push(head)
       }
-      if (waits.size === all.length) await Promise.race(waits.values())
+      if (taken.length > 0) yield taken
+      if (taken.length === MAX_BATCH_RECORDS) inputs.changed()
+      waits.set(
+        inputs,
+        inputs.wait(POLL_MS).then(() => waits.delete(inputs)),
+      )
     }
-  } finally {
-    signal.removeEventListener('abort', wake)
-    wake()
-    for (const inputs of all) inputs.close()
+    if (waits.size === all.length) await Promise.race(waits.values())
   }
 }

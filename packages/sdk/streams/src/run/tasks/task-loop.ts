@@ -25,7 +25,9 @@ import { prepareSchemas } from '../versions/schema-check.ts'
 import { rereadTables, tableSchemas } from '../versions/table-schemas.ts'
 import type { PartitionCounts } from '../partitions/counts.ts'
 import { countTasks } from '../topics.ts'
+import { LookupOrder } from './lookup-order.ts'
 import { Turn } from './turn.ts'
+import { upstreamWaits } from './upstream-wait.ts'
 import { WrittenTopics } from '../commit/written-topics.ts'
 import { nextTurn, type World } from '../world.ts'
 
@@ -103,6 +105,7 @@ export class TaskLoop implements Disposable {
   private readonly deps: LoopDeps
   private readonly task: Task
   private readonly inputs: Inputs
+  private readonly lookups: LookupOrder | null
   private readonly written: WrittenTopics
   private readonly markers: MarkerWriter
   private readonly failures: Failures
@@ -169,7 +172,9 @@ export class TaskLoop implements Disposable {
       times: progress.times,
       adopting: progress.adopting,
     })
-    this.inputs = new Inputs(deps, progress.offsets, idleMs / 2)
+    const upstream = upstreamWaits(deps, { signal: deps.ending, changed: () => this.inputs.changed() })
+    this.inputs = new Inputs({ ...deps, upstream }, progress.offsets, idleMs / 2)
+    this.lookups = LookupOrder.create({ ...deps, written, task: this.task, now: () => this.wallClock })
     this.committed = deps.mustCommit === true ? '' : positionText(progress.offsets, progress.adopting ?? [])
     this.progress = progress
   }
@@ -226,7 +231,7 @@ export class TaskLoop implements Disposable {
 
   /** Closes the consumers, and ignores the results of pending calls. */
   [Symbol.dispose](): void {
-    this.inputs.close()
+    this.inputs[Symbol.dispose]()
     this.task.end()
   }
 
@@ -340,8 +345,9 @@ export class TaskLoop implements Disposable {
       if (this.task.hasDue || this.task.pending.isFull) return true
       const heads = this.inputs.heads()
       if (this.prepare !== null) for (const head of heads) await this.prepare(head)
-      const record = this.task.first(heads)
-      if (record === undefined) return this.task.hasDue
+      const first = this.task.first(heads)
+      if (first === undefined) return this.task.hasDue
+      const record = this.lookups?.next(first, heads) ?? first
       this.inputs.consume(record)
       const isOwn = !isForeign(record)
       if (!client.isTracing || !isOwn) this.task.process(record)
@@ -384,13 +390,8 @@ export class TaskLoop implements Disposable {
     const { records } = this
     this.records = []
     this.bytes = 0
-    const progress = {
-      ...this.progress,
-      offsets,
-      times,
-      adopting,
-      ends: this.changelogEnds(deps.state.position, changes),
-    }
+    const ends = this.changelogEnds(deps.state.position, changes)
+    const progress = { ...this.progress, offsets, times, adopting, ends }
     const sent = await deps.outputs.commit({
       records,
       changes: this.commitRecords.ofChanges(changes, this.wallClock),
@@ -457,7 +458,7 @@ export class TaskLoop implements Disposable {
   }
 
   private send(record: OutputRecord): void {
-    this.records.push(this.commitRecords.ofResult(record))
+    this.records.push(this.commitRecords.ofResult(this.lookups?.withWriteTime(record) ?? record))
     this.bytes += record.value?.length ?? 0
   }
 }
