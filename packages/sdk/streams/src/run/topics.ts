@@ -3,6 +3,7 @@ import {
   BatchError,
   type CallOptions,
   type Client,
+  type ConfigEntry,
   isAuthorizationError,
   KafkaError,
   type NewTopic,
@@ -180,6 +181,41 @@ export async function completeConfigs({ admin }: Client, topology: Topology, log
 }
 
 /**
+ * Keeps the cluster's default retention from deleting the rows of tables, and dead letters, in topics that `run` has
+ * not created. Compaction would suit a table better, but would remove changes that a consumer of the topic may need.
+ */
+export async function liftRetention(
+  { admin }: Client,
+  topology: Topology,
+  { deadLetterTopic, log }: Pick<RunSettings, 'deadLetterTopic' | 'log'>,
+): Promise<void> {
+  const tables = findOutputs(topology).flatMap(({ name, isTable }) => (isTable ? name : []))
+  for (const topic of tables.concat(deadLetterTopic ?? [])) {
+    // The tasks report a topic that is missing, or whose settings they may not read.
+    if (!hasDefaultRetention(await admin.topicConfigs(topic).catch(() => []))) continue
+    const [what, setting] =
+      topic === deadLetterTopic ? ['dead letters', 'retention.ms=-1'] : ['unchanged rows', 'cleanup.policy=compact']
+    await admin.alterTopicConfigs(topic, { 'retention.ms': '-1' }).then(
+      () => log.info({ topic }, `set retention.ms=-1 for the topic ${topic}, so that it keeps its ${what}`),
+      () =>
+        log.warn(
+          { topic },
+          `the topic ${topic} deletes ${what} after the cluster's default retention, and the worker cannot change that: run "millrace topic alter ${topic} --config ${setting}", or give the topic a retention.ms of its own to accept the loss`,
+        ),
+    )
+  }
+}
+
+/** Whether a topic deletes records by age, although none of its own settings says what it keeps. */
+function hasDefaultRetention(configs: readonly ConfigEntry[]): boolean {
+  const [policy, ms, bytes] = ['cleanup.policy', 'retention.ms', 'retention.bytes'].map((name) =>
+    configs.find((entry) => entry.name === name),
+  )
+  const isInherited = [policy, ms, bytes].every((entry) => entry?.source !== 'topic')
+  return isInherited && policy?.value?.includes('delete') === true && ms?.value !== '-1'
+}
+
+/**
  * Warns at startup if the user may not read the configs of a table's topic. Those configs matter only after a downtime,
  * so a missing ACL would otherwise go unnoticed until then.
  */
@@ -213,23 +249,18 @@ function internalTopics(topology: Topology, counts: PartitionCounts): NewTopic[]
   }))
 }
 
-/**
- * Brokers delete a segment when its latest timestamp has expired, and a result has its event time. The marker of its
- * transaction has the present time, and so keeps it for the whole retention, unless the marker starts a new segment
- * because of that difference. Segments are therefore rolled by size alone.
- */
-const WHOLE_RETENTION = { 'segment.ms': String(Number.MAX_SAFE_INTEGER), 'segment.bytes': String(128 << 20) }
-
-function resultTopics({ nodes }: Topology): NewTopic[] {
+/** Returns the outputs, and whether each gets only the rows of tables. */
+function findOutputs({ nodes }: Topology): { readonly name: string; readonly isTable: boolean }[] {
   const sinks = nodes.flatMap((node) => (node.kind === 'sink' && node.role === 'topic' ? node : []))
   return Array.from(
     Map.groupBy(sinks, ({ topic }) => topic),
-    ([name, own]) => ({
-      name,
-      configs: {
-        ...ANY_TIME,
-        ...(own.every(({ isTable }) => isTable) ? { 'cleanup.policy': 'compact' } : WHOLE_RETENTION),
-      },
-    }),
+    ([name, own]) => ({ name, isTable: own.every(({ isTable }) => isTable) }),
   )
+}
+
+function resultTopics(topology: Topology): NewTopic[] {
+  return findOutputs(topology).map(({ name, isTable }) => ({
+    name,
+    configs: { ...ANY_TIME, ...(isTable && { 'cleanup.policy': 'compact' }) },
+  }))
 }

@@ -34,7 +34,7 @@ import {
 import type { LoopDeps, TaskDeps } from './tasks/task-loop.ts'
 import { TaskRunner, type TaskStatus } from './tasks/task-runner.ts'
 import { resolveStateDir } from './state/task-state.ts'
-import { checkTableAccess, completeConfigs, prepareTopics, taskIds } from './topics.ts'
+import { checkTableAccess, completeConfigs, liftRetention, prepareTopics, taskIds } from './topics.ts'
 import type { WorkerStore } from './state/worker-store.ts'
 import { explainError, unwrapDenial } from './worker-errors.ts'
 import type { World } from './world.ts'
@@ -70,6 +70,7 @@ export async function startWorker(
     const secret = await agreeOnSecret(client, given.name, proposal)
     await storeSchemas()
     await completeConfigs(client, versions.topology, settings.log)
+    await liftRetention(client, given, settings)
     await checkTableAccess(client, given, settings.log)
     const directory = resolveStateDir(settings, given.name)
     await world.disk.mkdir(directory)

@@ -2,12 +2,15 @@ import { ErrorCode } from '@millrace/base'
 import type { Client, CloseOptions, NewOffset, Producer, ProducerRecord, SentRecord, WorkGroup } from '@millrace/client'
 import { KafkaError, SendAllError, type SendError } from '@millrace/client'
 import { sleep } from '@millrace/client/internal'
+import { type SubTopology, taskId, type Topology } from '../../graph/topology.ts'
 import type { RecordContent } from '../../task/topic-limits.ts'
 import type { World } from '../world.ts'
+import { OldResults, type PERIOD, type Result } from './old-results.ts'
 
 export type CommitRecord = Omit<RecordContent, 'headers'> &
   Partial<RecordContent> &
-  Pick<ProducerRecord, 'topic' | 'partition'>
+  Pick<ProducerRecord, 'topic' | 'partition'> &
+  Pick<Result, typeof PERIOD>
 
 /** Everything that a task writes in one commit. */
 export interface Commit {
@@ -81,6 +84,14 @@ function explainError(error: unknown, records: readonly CommitRecord[]): unknown
   return new RefusedCommit(found[0].outcome, refused)
 }
 
+/** Writes records in a transaction, and aborts it. */
+async function writeAborted(producer: Producer, records: readonly CommitRecord[]): Promise<void> {
+  const abort = new Error('the transaction only writes a marker')
+  await producer
+    .transaction((transaction) => transaction.sendAll(records).then(() => Promise.reject(abort)))
+    .catch((error: unknown) => (error === abort ? undefined : Promise.reject(explainError(error, records) as Error)))
+}
+
 /**
  * The options of a task's producer. The producer must not add trace headers, because the task has already checked the
  * records' sizes, and because this library finds its internal headers by their position.
@@ -98,10 +109,12 @@ export interface Batching {
 export class ExactlyOnce implements Outputs {
   private readonly group: string
   private readonly producer: Producer
+  private readonly oldResults: OldResults<CommitRecord>
 
   constructor(client: Client, group: string, task: string, batching: Batching = {}) {
     this.group = group
     this.producer = client.producer({ transactionalId: `${group}-${task}`, ...PRODUCER, ...batching })
+    this.oldResults = new OldResults(client, (records) => writeAborted(this.producer, records))
   }
 
   begin(): Promise<void> {
@@ -109,6 +122,7 @@ export class ExactlyOnce implements Outputs {
   }
 
   async commit({ records, changes, offsets, check, confirmed }: Commit): Promise<readonly SentRecord[]> {
+    await this.oldResults.protect(records)
     const all = [...records, ...changes.flat()]
     try {
       return await this.producer.transaction(async (transaction) => {
@@ -141,6 +155,9 @@ interface AtLeastOnceDeps {
   readonly world: World
   readonly client: Client
   readonly group: WorkGroup
+  readonly topology: Topology
+  readonly subTopology: SubTopology
+  readonly partition: number
   /** Aborted when another worker may be about to take over the task. */
   readonly dropped: AbortSignal
 }
@@ -150,8 +167,17 @@ export class AtLeastOnce implements Outputs {
   private readonly group: WorkGroup
   private readonly mayWrite: () => boolean
   private readonly producer: Producer
+  private readonly oldResults: OldResults<CommitRecord>
 
-  constructor({ world, client, group, dropped }: AtLeastOnceDeps, batching: Batching = {}) {
+  constructor(deps: AtLeastOnceDeps, batching: Batching = {}) {
+    const { world, client, group, dropped, topology, subTopology, partition } = deps
+    const transactionalId = `${topology.name}-${taskId(subTopology, partition)}`
+    this.oldResults = new OldResults(client, async (records) => {
+      await using producer = client.producer({ transactionalId, ...PRODUCER, ...batching })
+      await writeAborted(producer, records)
+      // The coordinator responds to this only once it has written the markers.
+      await client.admin.transactions.fenceProducers([transactionalId], { signal: dropped })
+    })
     this.world = world
     this.group = group
     this.mayWrite = group.lease()
@@ -182,6 +208,7 @@ export class AtLeastOnce implements Outputs {
    */
   async commit({ records, changes, offsets, check, confirmed }: Commit): Promise<readonly SentRecord[]> {
     await confirmed
+    await this.oldResults.protect(records)
     let sent: readonly SentRecord[] = []
     for (const group of [records, ...changes])
       try {

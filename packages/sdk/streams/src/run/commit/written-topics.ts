@@ -25,6 +25,8 @@ const BATCH_BYTES = 900_000
 const LEARNED_MS = 60_000
 /** How long a record may be in flight to the broker. */
 const TRANSIT_MARGIN_MS = 60_000
+/** The retention that is assumed for a topic whose settings the user may not read, which is the brokers' default. */
+const UNKNOWN_RETENTION_MS = 7 * 86_400_000
 
 /** The topics that the tasks of a sub-topology write to. */
 export function writtenBy(
@@ -56,6 +58,7 @@ export class WrittenTopics {
   private readonly topics: readonly string[]
   private readonly log: Logger
   private readonly settings = new Map<string, TopicLimits>()
+  private readonly retentions = new Map<string, number>()
   /** The limits inferred from rejections, which are stricter than the topic settings. */
   private readonly learned = new Map<string, TopicLimits>()
   private learnedBatchBytes = BATCH_BYTES
@@ -74,6 +77,11 @@ export class WrittenTopics {
 
   limits(topic: string): TopicLimits {
     return this.learned.get(topic) ?? this.settings.get(topic) ?? NO_LIMITS
+  }
+
+  /** The age of a timestamp at which a topic deletes its record, or Infinity. */
+  retentionMs(topic: string): number {
+    return this.retentions.get(topic) ?? Infinity
   }
 
   /**
@@ -107,8 +115,10 @@ export class WrittenTopics {
         // The topic's limits can no longer be read, so forget the cached ones. If an operator has raised a limit, the
         // cached value would fail records that the topic accepts.
         if (this.settings.delete(topic)) hasChanged = true
+        this.retentions.set(topic, UNKNOWN_RETENTION_MS)
       }
       if (outcome instanceof Error) continue
+      this.retentions.set(topic, parseRetention(outcome as readonly ConfigEntry[]))
       const limits = parseLimits(outcome as readonly ConfigEntry[])
       if (isDeepStrictEqual(limits, this.settings.get(topic))) continue
       this.settings.set(topic, limits)
@@ -176,6 +186,12 @@ function isAborted(outcome: unknown): boolean {
 /** Whether this outcome aborts a transaction for a reason unrelated to batch size. */
 function endsTransaction(outcome: unknown): boolean {
   return isRetriable(outcome) || (outcome instanceof KafkaError && outcome.code === ErrorCode.INVALID_PRODUCER_EPOCH)
+}
+
+function parseRetention(configs: readonly ConfigEntry[]): number {
+  const text = (name: string): string => configs.find((entry) => entry.name === name)?.value ?? ''
+  const isByTimestamp = text('cleanup.policy').includes('delete') && text('message.timestamp.type') !== 'LogAppendTime'
+  return isByTimestamp && Number(text('retention.ms')) >= 0 ? Number(text('retention.ms')) : Infinity
 }
 
 export function parseLimits(configs: readonly Pick<ConfigEntry, 'name' | 'value'>[]): TopicLimits {
