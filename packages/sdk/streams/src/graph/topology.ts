@@ -101,7 +101,7 @@ export function lateTopic(application: string): string {
 /** Whether a step can find records late, and nothing reads its output `late`. */
 export function dropsLate({ nodes }: Pick<SubTopology, 'nodes'>, step: Node): boolean {
   const isRead = nodes.flatMap(inputsOf).some(({ node, output }) => node === step.name && output === 'late')
-  return step.kind === 'step' && step.lateMs !== undefined && !isRead
+  return step.kind === 'step' && (step.lateMs ?? step.keepMs) !== undefined && !isRead
 }
 
 const GLOBALS = -1

@@ -10,6 +10,16 @@ import type { TableReader } from './tables.ts'
 /** The versions of a key in timestamp order. The value of a version is null if the key was deleted then. */
 export type Versions = Chunk<unknown>
 
+/** Marks a version whose predecessors were dropped, so that the values before its time are unknown. */
+const AFTER_DROPPED = 1
+
+/** Drops the versions that were superseded by a time. */
+function dropBefore(items: Versions['items'], horizon: number): Versions['items'] {
+  const at = items.findLastIndex((item) => item.time <= horizon)
+  const first = items[at]
+  return at > 0 && first !== undefined ? [{ ...first, mark: AFTER_DROPPED }, ...items.slice(at + 1)] : items
+}
+
 export interface AsOfJoin extends Join {
   readonly stores: { readonly versions: string; readonly timers: string; readonly held: string }
   readonly keepMs: number
@@ -28,7 +38,7 @@ export interface AsOfJoin extends Join {
 /**
  * Joins each record of input 0 with the value that its key had in input 1 at the record's event time. The operator
  * stores the successive values ("versions") of each key. It keeps the latest version indefinitely, and a superseded
- * version for `keepMs`.
+ * version for `keepMs`. A record is late if the version of its time may have been dropped.
  */
 export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): OperatorFactory {
   return (context) => {
@@ -38,10 +48,9 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
     const forget = (time: number, key: unknown): void => {
       const { value, timestamp } = versions.entry(key)
       if (value === undefined) return
-      const first = value.items.findLastIndex((item) => item.time <= time - keepMs)
-      const items = value.items.slice(Math.max(0, first))
+      const items = dropBefore(value.items, time - keepMs)
       if (items.length === 1 && items[0]?.value === null) versions.delete(key, timestamp)
-      else if (first > 0) versions.set(key, { items, last: 0 }, timestamp)
+      else if (items !== value.items) versions.set(key, { items, last: 0 }, timestamp)
       const last = items.at(-1)
       // The key is deleted, but its older versions are still retained, so schedule another cleanup. The original
       // cleanup timer may have been set with a shorter `keep`.
@@ -52,19 +61,21 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
       const { value: before, timestamp } = versions.entry(key)
       const items = before?.items ?? []
       const at = items.findLastIndex((item) => item.time < time) + 1
-      const next = items.toSpliced(at, items[at]?.time === time ? 1 : 0, { time, value, mark: 0 })
+      const same = items[at]?.time === time ? items[at] : undefined
+      const next = items.toSpliced(at, same === undefined ? 0 : 1, { time, value, mark: same?.mark ?? 0 })
       // Drop the versions that are past their retention. Measure from the next timer if that is earlier than the
       // watermark, because rows that are waiting for their timers still need the older versions.
       const horizon = Math.min(context.safeWatermark(), context.nextTimer()) - keepMs
-      const first = next.findLastIndex((item) => item.time <= horizon)
-      versions.set(key, { items: next.slice(Math.max(0, first)), last: 0 }, Math.max(timestamp, time))
+      versions.set(key, { items: dropBefore(next, horizon), last: 0 }, Math.max(timestamp, time))
       // Schedule the cleanup of a deleted key. Lookups may need its earlier versions for another `keepMs`.
       if (value === null) timers.set(time + keepMs, key)
     }
     const join = (row: Row): void => {
       if (row instanceof Tombstone) return emit(row)
       const items = versions.get(row.key)?.items ?? []
-      const version = items.findLast((item) => item.time <= row.timestamp)
+      const at = items.findLastIndex((item) => item.time <= row.timestamp)
+      if (items[at + 1]?.mark === AFTER_DROPPED) return context.late(row)
+      const version = items[at]
       // The key's latest value may have expired before the table has emitted its deletion. Detect this by looking the
       // key up with and without the TTL, and comparing the values. Comparing timestamps would be unreliable: if the
       // table is itself a join, a row's timestamp can move backwards when one side expires.

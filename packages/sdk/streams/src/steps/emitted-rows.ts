@@ -122,7 +122,8 @@ export class EmittedRows<E extends Emission> {
   /** Recomputes a row from the state, or returns null if the state is not sufficient. */
   private recompute(key: unknown, before: E | null): { readonly row: Row; readonly after: E | null } | null {
     const { lookups } = this.context
-    lookups.hasFailed = lookups.needsHeaders = false
+    lookups.failure = null
+    lookups.needsHeaders = false
     const { value: found, error } = orNothing(() => {
       const { value = null, timestamp: time, headers } = this.lookup(key)
       const timestamp = time > -Infinity ? time : this.emitted.entry(key).timestamp
@@ -131,7 +132,8 @@ export class EmittedRows<E extends Emission> {
       return { row, after: value === null ? null : this.emitter.project(record, before) }
     })
     if (error?.cause instanceof MillraceError && error.cause.code === 'IO_FAILED') throw error.cause
-    const { hasFailed, needsHeaders } = this.context.lookups
+    const { failure, needsHeaders } = this.context.lookups
+    const hasFailed = failure !== null
     if (needsHeaders) this.skipped.needsHeaders = true
     else if (hasFailed || error !== undefined) this.skipped.hasFailed = true
     // If a user function failed during the lookup, return null, so that the row keeps its earlier result. A row without

@@ -3,6 +3,7 @@ import type { OperatorFactory } from '../graph/node.ts'
 import { NO_HEADERS, Row } from '../row.ts'
 import type { WindowKey } from '../task/keys.ts'
 import { isEmpty } from '../task/step-context.ts'
+import { PARTLY_EMITTED } from '../task/step-error.ts'
 import { RefusedError } from '../task/topic-limits.ts'
 import { closingTimers } from './closing-timers.ts'
 import type { WindowBounds } from './window-bounds.ts'
@@ -66,6 +67,7 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): OperatorFa
       if (isEmpty(row, context)) return
       const closed = context.watermark()
       let isLate = true
+      let hasStored = false
       let failure: { readonly error: unknown } | null = null
       for (let start = bounds.lastStart(row.timestamp); ; start = bounds.startBefore(start)) {
         const end = bounds.endOf(start)
@@ -83,12 +85,14 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): OperatorFa
           const timestamp = context.resultTime(row.timestamp, time)
           if (before === undefined) setTimer(end, row.key)
           states.set(at, after, timestamp)
+          hasStored = true
           if (step.emit === 'onChange') emitResult(at, after, { timestamp, headers: row.headers })
         } catch (error) {
           // Defer the error, so that the record is still added to its other windows.
           failure ??= { error }
         }
       }
+      if (failure !== null && hasStored) PARTLY_EMITTED.add(row)
       if (failure !== null) throw failure.error
       if (isLate) context.late(row)
     }

@@ -1,6 +1,7 @@
 import type { OperatorFactory } from '../graph/node.ts'
 import { Row, type StreamRecord } from '../row.ts'
 import type { Change } from '../task/changes.ts'
+import { requireKey } from '../task/step-context.ts'
 import type { Join } from './stream-join.ts'
 import { emitComputed, lookUp, type TableReader } from './tables.ts'
 
@@ -22,9 +23,15 @@ export function lookupJoin(
   return (context) => {
     const lookup = table(context)
     const emit = context.output()
+    const { lookups } = context
     return (row) => {
+      if (selectKey === null && kind === 'inner') requireKey(row)
       const key = selectKey === null ? row.key : row instanceof RoutedRow ? row.lookupKey : selectKey(row.value, row)
+      lookups.failure = null
       const found = key === null || key === undefined ? undefined : lookup(key, undefined, row.timestamp).value
+      // The row exists, so the record is not unmatched. After a change of the function, nothing else reports the error.
+      const { failure } = context.lookups
+      if (failure !== null) throw failure.cause
       if (found !== undefined || kind === 'left') emit(new Row(row.key, merge(row.value, found ?? null), row))
       else context.count('withoutPartner')
     }

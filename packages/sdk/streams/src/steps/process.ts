@@ -10,7 +10,7 @@ import {
   timerRow,
 } from '../row.ts'
 import { requireKey, type StepContext } from '../task/step-context.ts'
-import { emitResults } from '../task/step-error.ts'
+import { PARTLY_EMITTED } from '../task/step-error.ts'
 import type { Store } from '../task/store.ts'
 import type { Timers } from '../task/timers.ts'
 import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
@@ -100,6 +100,8 @@ export class ProcessOperator implements ProcessContext {
    * fire while the inputs are idle.
    */
   private fired = -Infinity
+  /** Reverts the changes of the current call, in reverse order. Null once the call has emitted a result. */
+  private undos: (() => void)[] | null = null
   /** The states whose entries expire. */
   private readonly stores: ExpiringStore<unknown, unknown>[] = []
   /** The stores behind all user-defined state. */
@@ -126,13 +128,13 @@ export class ProcessOperator implements ProcessContext {
     this.held.restore(this.queues.event)
     for (const [name, { store, expiry }] of Object.entries(step.state)) {
       const entries = expiringStore<unknown, unknown>(context, store, expiry)
-      this.state[name] = this.keyState(entries)
+      this.state[name] = this.keyState(entries, context.store(store))
       this.all.push(context.store(store))
       if (expiry !== null) this.stores.push(entries)
     }
     for (const name of step.outputs) {
       const output = context.output(name)
-      this.outputs[name] = (value) => output(new Row(this.key, value, this))
+      this.outputs[name] = (value) => this.send(output, new Row(this.key, value, this))
     }
     this.timers = {
       set: (name, given, { clock = 'event' } = {}) => {
@@ -143,6 +145,7 @@ export class ProcessOperator implements ProcessContext {
         const at = Math.ceil(time)
         const { [name]: before, ...others } = this.times.get(this.key) ?? {}
         if (before?.at === at && before.clock === clock) return
+        this.noteTimer(name, before)
         const timer = findSimultaneous(others, { at, clock }) ?? this.enqueue(at, clock)
         this.times.set(this.key, { ...others, [name]: timer }, this.timestamp)
         if (before !== undefined) this.dequeue(before, others)
@@ -165,11 +168,36 @@ export class ProcessOperator implements ProcessContext {
     this.fired = -Infinity
     this.enter(row.key, row)
     for (const store of this.stores) store.expire(row.key, row.timestamp)
+    this.undos = []
     try {
-      this.emitAll(this.step.onRecord(row.value, this), row)
+      this.emitAll(this.step.onRecord(row.value, this))
+    } catch (error) {
+      this.revert(row)
+      throw error
     } finally {
+      this.undos = null
       this.checkState(row)
     }
+  }
+
+  /**
+   * Reverts what a failed record has done to its key's state and timers, so that it counts once when it is sent back.
+   * Results cannot be withdrawn, so the changes that belong to them stay.
+   */
+  private revert(row: Row): void {
+    const { undos } = this
+    this.undos = null
+    if (undos === null) PARTLY_EMITTED.add(row)
+    else for (const undo of undos.toReversed()) undo()
+  }
+
+  private noteTimer(name: string, before: Timer | undefined): void {
+    this.undos?.push(() => (before === undefined ? this.forget(name) : this.timers.set(name, before.at, before)))
+  }
+
+  private send(emit: (row: Row) => void, result: Row): void {
+    this.undos = null
+    emit(result)
   }
 
   /**
@@ -181,6 +209,7 @@ export class ProcessOperator implements ProcessContext {
       try {
         store.checkAgain?.(row.key)
       } catch (error) {
+        PARTLY_EMITTED.add(row)
         this.context.failed(error, row)
       }
   }
@@ -204,11 +233,11 @@ export class ProcessOperator implements ProcessContext {
     this.bytes = bytes
   }
 
-  private emitAll(values: Iterable<unknown> | void, row?: Row): void {
+  private emitAll(values: Iterable<unknown> | void): void {
     if (values === undefined) return
     refusePromise(values, 'the result')
     const { key, timestamp, headers, value: own, bytes } = this
-    emitResults(row, values, (value) => this.emit(new Row(key, value, { timestamp, headers, value: own, bytes })))
+    for (const value of values) this.send(this.emit, new Row(key, value, { timestamp, headers, value: own, bytes }))
   }
 
   /**
@@ -261,19 +290,31 @@ export class ProcessOperator implements ProcessContext {
     const times = this.times.get(this.key) ?? {}
     const { [name]: timer, ...others } = times
     if (timer === undefined) return
+    this.noteTimer(name, timer)
     this.dequeue(timer, others)
     if (Object.keys(others).length === 0) this.times.delete(this.key, this.timestamp)
     else this.times.set(this.key, others, this.timestamp)
   }
 
-  private keyState(store: Store<unknown, unknown>): KeyState<unknown> {
+  /** `raw` is the store without its TTL, which can take back an earlier timestamp. */
+  private keyState(store: Store<unknown, unknown>, raw: Store<unknown, unknown>): KeyState<unknown> {
+    const noteChange = (): void => {
+      const { key, undos } = this
+      if (undos === null) return
+      const { value, timestamp } = raw.entry(key)
+      undos.push(() => (value === undefined ? raw.delete(key, this.timestamp) : raw.set(key, value, timestamp)))
+    }
     return {
       get: () => store.get(this.key),
       set: (value) => {
         refusePromise(value, 'the state')
+        noteChange()
         store.set(this.key, value, this.timestamp)
       },
-      delete: () => store.delete(this.key, this.timestamp),
+      delete: () => {
+        noteChange()
+        store.delete(this.key, this.timestamp)
+      },
     }
   }
 }

@@ -1,6 +1,7 @@
 import type { States } from '../api/aggregates.ts'
 import { NO_HEADERS, Row, timerRow } from '../row.ts'
 import { type StepContext, isEmpty } from '../task/step-context.ts'
+import { PARTLY_EMITTED } from '../task/step-error.ts'
 import type { Store } from '../task/store.ts'
 import type { OnTimer, Timers } from '../task/timers.ts'
 import { RefusedError } from '../task/topic-limits.ts'
@@ -80,7 +81,12 @@ export class SessionOperator {
     // Only a new session needs a timer. A session that grows keeps its timer, which reschedules itself.
     if (merged.length === 0) this.timers.set(end + this.keptMs + 1, key)
     this.sessions.set(key, next, Math.max(time, timestamp))
-    if (this.step.emit === 'onChange') this.emitChange(row, session, merged)
+    try {
+      if (this.step.emit === 'onChange') this.emitChange(row, session, merged)
+    } catch (error) {
+      PARTLY_EMITTED.add(row)
+      throw error
+    }
   }
 
   private states(merged: readonly Session[], value: unknown): States {

@@ -73,7 +73,7 @@ export class TableFilterOperator {
    */
   private passes(key: unknown, value: unknown, timestamp: number): boolean | undefined {
     if (value === null) return undefined
-    const lookups = { hasFailed: false, needsHeaders: false }
+    const lookups = { failure: null, needsHeaders: false }
     const selected = orNothing(() => this.filter.select(value, new StoredRecord({ key, value, timestamp }, lookups)))
     return lookups.needsHeaders || selected.error !== undefined ? undefined : selected.value !== null
   }

@@ -200,7 +200,7 @@ export class StoredRecord<K, V> implements StreamRecord<K, V> {
 /** Computes the value of a lookup, which is undefined if a function fails. */
 export function lookUp<T>({ lookups }: StepContext, compute: () => T | null): T | undefined {
   const { value, error } = orNothing(compute)
-  if (error !== undefined) lookups.hasFailed = true
+  if (error !== undefined) lookups.failure = error
   return value ?? undefined
 }
 

@@ -3,7 +3,7 @@ import type { Input, Node, StepNode } from '../graph/node.ts'
 import { inputsOf, type SubTopology } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
 import type { EmitEach } from './step-context.ts'
-import { emitResults, type StepErrors } from './step-error.ts'
+import { PARTLY_EMITTED, type StepErrors } from './step-error.ts'
 import type { TaskOptions } from './task-options.ts'
 
 /** A fan-out can pause after this many items. Smaller fan-outs skip the overhead of pausing. */
@@ -47,7 +47,16 @@ export class FanOut {
       // call the same function, which may reuse its array or the state behind an iterator.
       if (mayPause && Array.isArray(items) && items.length > ITEMS_PER_STEP)
         return this.run(step, row, this.emitInTurns(row, [...items], emit))
-      emitResults(row, items, (item) => emit(row, item))
+      let hasEmitted = false
+      try {
+        for (const item of items) {
+          emit(row, item)
+          hasEmitted = true
+        }
+      } catch (error) {
+        if (hasEmitted) PARTLY_EMITTED.add(row)
+        throw error
+      }
     }
   }
 

@@ -1,4 +1,5 @@
 import type { ConsumedRecord } from '@millrace/client'
+import { REDELIVERY } from '@millrace/client/internal'
 import { OldValue, Row, Tombstone } from '../row.ts'
 import { isForeign } from './merged-watermark.ts'
 import { addressOf, readRedeliveries, type Redelivery, Undeliverable, withoutRedelivery } from './redelivery-plan.ts'
@@ -11,6 +12,8 @@ import type { Receivers } from './wiring.ts'
 export interface RedeliveriesDeps {
   readonly errors: StepErrors
   readonly forwarders: ReadonlyMap<Source, (row: Row) => void>
+  /** Processes a record like any other of an input topic. */
+  readonly read: (source: Source, record: ConsumedRecord) => void
   readonly receivers: Receivers
   readonly stores: ReadonlyMap<string, TaskStore<unknown, unknown>>
 }
@@ -22,7 +25,7 @@ const UNKNOWN = new OldValue(
   () => true,
 )
 
-/** Passes the dead letters that were sent back to the steps that they name. They do not move a watermark. */
+/** Passes the dead letters that were sent back to the steps that they name. */
 export class Redeliveries {
   private readonly options: Pick<TaskOptions, 'application' | 'subTopology' | 'secret'>
   private readonly deps: RedeliveriesDeps
@@ -48,25 +51,21 @@ export class Redeliveries {
     return deliveries.length > 0
   }
 
-  /** Throws if this version does not have the step. */
-  private prepare({ node: address, input = 0, row, table, timestamp }: Redelivery, record: ConsumedRecord): () => void {
+  /** Throws if this version does not have the step, or may already have counted the record. */
+  private prepare(redelivery: Redelivery, record: ConsumedRecord): () => void {
+    const { node: address, input = 0, row, table, timestamp, countedBy = [] } = redelivery
     const { subTopology } = this.options
     const { forwarders, receivers, stores, errors } = this.deps
+    if (countedBy.length > 0 && !subTopology.nodes.some((node) => countedBy.includes(node.name)))
+      throw new Error(
+        `the record was sent back for the step "${countedBy[0]}", which this version does not have. A step that has reprocessed the input has counted the original record. To process the record in all steps, write it without the header ${REDELIVERY}.`,
+      )
     const name = subTopology.nodes.find((node) => addressOf(subTopology, node) === address)?.name
-    for (const [{ node }, forward] of forwarders)
-      if (node.name === name)
-        return () => {
-          try {
-            const read = readRow(
-              node,
-              { ...record, timestamp, headers: withoutRedelivery(record.headers) },
-              record.timestamp,
-            )
-            if (read !== null) forward(read)
-          } catch (error) {
-            errors.fail(name, null, error)
-          }
-        }
+    const source = forwarders.keys().find(({ node }) => node.name === name)
+    if (source !== undefined) {
+      const original = { ...record, timestamp, headers: withoutRedelivery(record.headers) }
+      return () => errors.within(original, () => this.read(source, original))
+    }
     const [receive, store] = [receivers.get(name ?? ''), stores.get(table ?? '')]
     if (receive === undefined || row === undefined || (table !== undefined && store === undefined))
       throw new Error(`the record was sent back for the step "${address}", which this version does not have`)
@@ -77,6 +76,17 @@ export class Redeliveries {
       const { value: stored, timestamp: storedAt } = store.entry(key)
       const present = stored === undefined ? null : (store.spec.shown?.(stored) ?? stored)
       receive(new Row(key, present, { timestamp: Math.max(timestamp, storedAt), headers }, UNKNOWN), input)
+    }
+  }
+
+  private read(source: Source, record: ConsumedRecord): void {
+    if (source.node.role !== 'repartition') return this.deps.read(source, record)
+    // The watermark of a repartition topic would wait for a marker after the record, and none follows it.
+    try {
+      const row = readRow(source.node, record, record.timestamp)
+      if (row !== null) this.deps.forwarders.get(source)?.(row)
+    } catch (error) {
+      this.deps.errors.fail(source.node.name, null, error)
     }
   }
 }

@@ -1,5 +1,5 @@
-// A dead letter that is sent back must reach the step that failed, and no step that has already handled it. Unless the
-// record has had no other effect, its dead letter therefore has a header for each failure, with the step and its row.
+// A dead letter that is sent back must reach the step that failed, and no step that has already handled it. Its dead
+// letter therefore has a header for each failure, with the step, the event time, and the row unless a source can read it.
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import type { ConsumedRecord, RecordHeader } from '@millrace/client'
@@ -20,6 +20,11 @@ export interface Redelivery extends Pick<StreamRecord, 'timestamp'> {
   readonly row?: Omit<StreamRecord, 'timestamp'> & { readonly isTombstone?: true }
   /** The store of a table. The node gets the present value of the row's key, because an older one would undo it. */
   readonly table?: string
+  /**
+   * The steps that would have counted the record. If a version has none of them, the input may have been reprocessed,
+   * so that their successors have counted the original record.
+   */
+  readonly countedBy?: readonly string[]
   /** Tells the failures of one record apart. */
   readonly failure?: number
 }
@@ -37,6 +42,7 @@ const ONE_TO_ONE: ReadonlySet<string> = new Set([
   'predict',
 ])
 const STATELESS: ReadonlySet<string> = new Set(['map', 'filter', 'flatMap', 'peek', 'branch', 'keyBy', 'merge'])
+const COUNTING: ReadonlySet<string> = new Set(['aggregate', 'join', 'process'])
 const TABLE_CHANGES: ReadonlySet<string> = new Set([
   'table',
   'aggregate',
@@ -99,8 +105,8 @@ export function addressOf({ nodes }: Pick<SubTopology, 'nodes'>, node: Node): st
 }
 
 /**
- * Decides how a failed record can be sent back: as it is, with a `Redelivery`, or not at all, because it has had some
- * of its effects in the step that failed.
+ * Decides how a failed record can be sent back: with a `Redelivery`, as it is if it is the row of a table, or not at
+ * all, because it has had some of its effects in the step that failed.
  */
 export function planRedelivery(
   topology: Topology,
@@ -111,10 +117,12 @@ export function planRedelivery(
   const named = (name: string | undefined): Node | undefined => topology.nodes.find((node) => node.name === name)
   const sources = subTopology.sources.filter(({ topic }) => topic === input?.topic)
   const node = subTopology.nodes.find(({ name }) => name === error.step)
+  const isPublic = sources.some(({ role }) => role !== 'repartition')
   const at = (target: Node) => ({
     application: topology.name,
     node: addressOf(subTopology, target),
     timestamp: (record ?? input)?.timestamp ?? 0,
+    ...(isPublic && { countedBy: countingSteps(subTopology, target) }),
   })
   if (node === undefined || (record !== null && PARTLY_EMITTED.has(record))) return null
   if (node.kind === 'source' && isTableChange(topology, node)) return null
@@ -122,16 +130,18 @@ export function planRedelivery(
   const isWhole = input !== null && (inputsOf(node).length <= 1 || (node.kind === 'step' && node.type === 'asOf'))
   const side = error.side ?? (isWhole ? 0 : undefined)
   if (side === undefined) return null
-  if (sources.length === 1 && isOnlyReader(subTopology, node, sources[0] as SourceNode)) return 'as it is'
+  // What has failed is a window or a timer, and the input record has only caused that.
+  if (node.kind !== 'source' && !(record instanceof Row)) return null
+  const [only] = sources.length === 1 ? sources : []
+  if (only !== undefined && isOnlyReader(subTopology, node, only))
+    return only.role === 'table' ? 'as it is' : { ...at(only), timestamp: input?.timestamp ?? 0 }
   // In the topic of a table, the record would replace the later values of its key.
   if (sources.some(({ role }) => role === 'table')) return null
-  if (node.kind === 'source') return at(node)
-  if (!(record instanceof Row)) return null
+  if (node.kind === 'source' || record === null) return at(node)
   const { key, value, headers } = record
   const isTombstone = record instanceof Tombstone
   let [reader, index, from]: [Node, number, Node | undefined] = [node, side, named(node.inputs[side]?.node)]
   // The readers of an input must not see what steps have added to its record from other sources.
-  const isPublic = sources.some(({ role }) => role !== 'repartition')
   if (from === undefined || !isTableChange(topology, from))
     return isPublic &&
       !isTombstone &&
@@ -147,6 +157,15 @@ export function planRedelivery(
   const store = from?.kind === 'step' ? from.stores.find(({ role }) => role === 'table') : undefined
   if (store === undefined) return null
   return { ...at(reader), input: index, row: { key, value: null, headers }, table: store.name }
+}
+
+/** Returns the first nodes from this one on that must be renamed before an input is reprocessed. */
+function countingSteps({ nodes }: Pick<SubTopology, 'nodes'>, node: Node): string[] {
+  if (node.kind === 'step' ? COUNTING.has(node.type) : node.kind === 'sink' && node.role === 'repartition')
+    return [node.name]
+  if (node.kind === 'step' && node.type === 'table') return []
+  const readers = nodes.filter((other) => inputsOf(other).some((input) => input.node === node.name))
+  return [...new Set(readers.flatMap((reader) => countingSteps({ nodes }, reader)))]
 }
 
 function isValueOf(source: SourceNode, input: ConsumedRecord | null, value: unknown): boolean {

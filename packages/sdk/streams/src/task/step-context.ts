@@ -45,10 +45,10 @@ export interface StepContext {
    */
   readonly adopting: Set<string>
   /**
-   * Flags that are set during this step's table lookups. `hasFailed` means that a user function threw. `needsHeaders`
-   * means that a user function read headers that were not stored.
+   * Set during this step's table lookups. `failure` has what a user function threw. `needsHeaders` means that a user
+   * function read headers that were not stored.
    */
-  readonly lookups: { hasFailed: boolean; needsHeaders: boolean }
+  readonly lookups: { failure: { readonly cause: unknown } | null; needsHeaders: boolean }
   /** Returns the timers for a clock, by default event time. `store` must name one of the step's `timerStore` stores. */
   timers(store: string, onTimer: OnTimer, clock?: TimerClock): Timers
   /**

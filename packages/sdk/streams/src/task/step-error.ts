@@ -35,20 +35,6 @@ export class StepError extends Error {
 /** The rows for which a step has had effects before it failed. Processing them again would repeat these. */
 export const PARTLY_EMITTED: WeakSet<StreamRecord> = new WeakSet()
 
-/** Emits the results of a row, which come from an iterator that can throw. */
-export function emitResults<T>(row: Row | undefined, results: Iterable<T>, emit: (result: T) => void): void {
-  let hasEmitted = false
-  try {
-    for (const result of results) {
-      emit(result)
-      hasEmitted = true
-    }
-  } catch (error) {
-    if (hasEmitted && row !== undefined) PARTLY_EMITTED.add(row)
-    throw error
-  }
-}
-
 /** Describes a thrown value, which need not be an `Error`. */
 function describeCause(cause: unknown): string {
   if (cause instanceof Error) return cause.message

@@ -116,7 +116,7 @@ export class Task {
       this.sources.map((source) => [source, forwarder(subTopology, { node: source.node.name }, receivers)]),
     )
     const { errors, forwarders, stores } = this
-    this.redeliveries = new Redeliveries(options, { errors, forwarders, receivers, stores })
+    this.redeliveries = new Redeliveries(options, { errors, forwarders, receivers, stores, read: this.read.bind(this) })
   }
 
   /** Picks the record to process next. `heads` holds the next record of each topic that has one. */
@@ -143,6 +143,7 @@ export class Task {
     errors.input = record
     try {
       const isRedelivered = record.headers.length > 0 && this.redeliveries.receive(record)
+      hasMoved ||= isRedelivered
       for (const source of this.sources)
         if (!isRedelivered && source.node.topic === record.topic && this.read(source, record)) hasMoved = true
     } finally {
@@ -326,7 +327,7 @@ export class Task {
       },
       emitEach: this.fanOut.createEmitter(node),
       adopting: this.adopting,
-      lookups: { hasFailed: false, needsHeaders: false },
+      lookups: { failure: null, needsHeaders: false },
       scan: (store) => this.scan(store, options),
       load: (job) => jobs.load(job),
       defer: (job) => jobs.addUrgent(followedBy(job, watermark.hold())),

@@ -1,5 +1,5 @@
 import { type DeadLetter, json, text } from '@millrace/client'
-import { aggregator, type App, count, type Stream, streams } from '@millrace/streams'
+import { aggregator, type App, count, type Stream, streams, type WindowOptions } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { LOG } from './application.ts'
@@ -35,6 +35,21 @@ const PROGRAMS: Readonly<Record<string, readonly [(events: Events, fragile: Frag
   'a step after a deduplication and a repartition': [
     (events, fragile) => deduplicated(events).keyBy(String).repartition('moved').map(fragile),
     [1, 2],
+  ],
+  'a deduplication that has set its state and a timer': [
+    (events, fragile) =>
+      events.process('dedupe', {
+        state: { seen: json<number[]>() },
+        *onRecord(value, { state, timers }) {
+          const seen = state.seen.get() ?? []
+          if (seen.includes(value)) return
+          state.seen.set([...seen, value])
+          timers.set(`${value}`, 0, { clock: 'wall' })
+          yield fragile(value)
+        },
+        onTimer: (name) => [-Number(name)],
+      }),
+    [-2, -1, 1, 2],
   ],
   'an asynchronous step': [(events, fragile) => deduplicated(events).mapAsync(async (value) => fragile(value)), [1, 2]],
   'one of two branches': [
@@ -154,6 +169,51 @@ it('a dead letter waits for a version that has its step, and reaches no other', 
   await expect.poll(() => results(cluster)).toEqual([1])
 })
 
+it('a dead letter keeps its event time', async () => {
+  await using cluster = await startCluster({ topics })
+  let isBroken = true
+  const timestamp = Date.now() - 3_600_000
+  await cluster.send('events', [{ key: 'ada', value: 1, timestamp }])
+  const app = appOf((events) => events.map((value) => (isBroken ? fail() : value)))
+  await using _ = await start(cluster, app, { onError: { deadLetter: 'dead' } })
+  await cluster.records('dead', { count: 1 })
+  await sendBack(cluster, 0)
+  await cluster.records('dead', { count: 2 })
+  isBroken = false
+  await sendBack(cluster, 1)
+  expect(await cluster.records('out', { count: 1 })).toMatchObject([{ timestamp }])
+})
+
+it.each<[string, (events: Events) => Events]>([
+  ['its own keys', (events) => events],
+  ['other keys', (events) => events.keyBy(() => 'ada')],
+])('reprocessing into a step by %s counts a record once that was sent back', async (_, keyed) => {
+  await using cluster = await startCluster({ topics })
+  let isBroken = true
+  const run = (step: string, dropState: string[] = []) => {
+    const app = streams('app')
+    keyed(read(app).map((value) => (isBroken ? fail() : value)))
+      .aggregate(step, { n: count() })
+      .to(step)
+    return start(cluster, app, { onError: { deadLetter: 'dead' }, dropState })
+  }
+  await cluster.send('events', [{ key: 'ada', value: 1 }])
+  await using first = await run('before')
+  await cluster.records('dead', { count: 1 })
+  isBroken = false
+  await sendBack(cluster, 0)
+  await cluster.records('before', { count: 1 })
+  await first.close()
+  const offsets = [0, 1].map((partition) => ({ topic: 'events', partition, offset: 0 }))
+  await cluster.client.admin.groups.alterOffsets('app', offsets)
+  await using second = await run('after', ['before'])
+  await cluster.records('after', { count: 1 })
+  await expect.poll(() => readLetters(cluster)).toHaveLength(2)
+  await second.close()
+  expect(await cluster.records('after')).toMatchObject([{ value: '{"n":1}' }])
+  expect((await readLetters(cluster))[1]?.message).toContain('has counted the original record')
+})
+
 it('a tombstone that has failed is still one when it is sent back', async () => {
   await using cluster = await startCluster({ topics })
   const run = (options: { tombstones?: 'forward' }) => {
@@ -205,12 +265,30 @@ function* failLater(): Generator<number> {
 
 const read = (app: App): Events => app.stream('events', { value: json<number>() })
 
+const unreadable = { n: aggregator({ start: () => 0, add: (n: number) => n + 1, merge: Math.max, result: fail }) }
+
+function windowed(window: WindowOptions): (app: App) => Results {
+  return (app) => read(app).window(window).aggregate('totals', unreadable, { emit: 'onChange' })
+}
+
 const REPEATING: Readonly<Record<string, (app: App) => Results>> = {
   'a flatMap that has yielded': (app) => read(app).flatMap(failLater),
   'a process that has yielded': (app) => read(app).process('lines', { onRecord: failLater }),
   'a pair of a join': (app) => read(app).join('pairs', app.stream('others'), { within: '1h' }, fail),
-  'the result of an aggregate': (app) =>
-    read(app).aggregate('totals', { n: aggregator({ start: () => 0, add: (n: number) => n + 1, result: fail }) }),
+  'a process that has written a side output': (app) =>
+    read(app).process('lines', {
+      outputs: { side: json<number>() },
+      onRecord: (value, { outputs }) => (outputs.side(value), fail()),
+    }).outputs.side,
+  'the result of an aggregate': (app) => read(app).aggregate('totals', unreadable),
+  'the result of a tumbling window': windowed({ tumbling: '1h' }),
+  'the result of a sliding window': windowed({ sliding: '1h' }),
+  'the result of a session': windowed({ session: '1h' }),
+  'one of two hopping windows': (app) => {
+    let calls = 0
+    const n = aggregator({ start: () => 0, add: (total: number) => (++calls === 2 ? fail() : total + 1) })
+    return read(app).window({ hopping: '2h', every: '1h' }).aggregate('totals', { n }, { emit: 'onClose' })
+  },
   'a step that has got the row of a table': (app) => {
     const joined = read(app).join('named', app.table('others', { value: text }), {}, (_, row) => ({ row }))
     joined.to('copies')

@@ -1,5 +1,5 @@
 import { json, text } from '@millrace/client'
-import { collect, count, StepError, type Stream, streams, testDriver } from '@millrace/streams'
+import { collect, count, StepError, type Stream, streams, type Table, testDriver } from '@millrace/streams'
 import { expect, it, onTestFinished } from 'vitest'
 import { NO_LIMITS } from '../../src/task/topic-limits.ts'
 
@@ -63,6 +63,32 @@ it('keyed steps fail for a record without a key, and count those without a value
   driver.topic('in').send({ key: 'a', value: 1 })
   for (const step of ['counts', 'windows']) expect(driver.counters(step)).toEqual({ withoutValue: 2 })
   expect(driver.store('counts').entries()).toEqual([{ key: 'a', value: { n: 1 } }])
+})
+
+it.each(['table', 'globalTable'] as const)('a record without a key fails in an inner join with a %s', (kind) => {
+  const app = streams('missing')
+  const plans = app[kind]('plans', { value: text }) as Table<string, string>
+  app.stream('in', { value: text }).join('planned', plans, {}, (_, plan) => plan)
+  expect(() => testDriver(app).topic('in').send({ value: 'a' })).toThrow('the record has no key')
+})
+
+it.each(['inner', 'left'] as const)('a record fails in a join (%s) if a function fails for its row', (kind) => {
+  let isBroken = false
+  const app = streams('billing')
+  const prices = app.table('plans', { value: json<number>() }).map((cents) => {
+    if (isBroken) throw new TypeError('no such tier')
+    return cents
+  })
+  app
+    .stream('usage', { value: json<number>() })
+    .join('priced', prices, { kind }, (_, cents) => cents ?? 0)
+    .to('out')
+  const failed: StepError[] = []
+  const driver = testDriver(app, { onError: (error) => failed.push(error) })
+  driver.topic('plans').send({ key: 'acme', value: 2 })
+  for (isBroken of [true, false]) driver.topic('usage').send({ key: 'acme', value: 1 })
+  expect(failed).toMatchObject([{ step: 'priced', message: expect.stringContaining('no such tier') as string }])
+  expect(driver.topic('out').readValues()).toEqual([2])
 })
 
 it('a record without a key passes a keyed step with keyBy or filter before it', () => {
