@@ -184,7 +184,9 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
   for (const head of heads) {
     const source = sources.find(({ node }) => node.topic === head.topic) as Source
     if (source.node.role === 'repartition' && findMarker(head) !== null) return head
-    const time = source.eventTime(head, now)
+    // As for the watermark, no event happens after its record was written. A fast clock would hold back its whole topic.
+    const writtenAt = source.node.role === 'repartition' || head.timestamp < 0 ? Infinity : head.timestamp
+    const time = Math.min(source.eventTime(head, now), writtenAt)
     // The next record's event time shows where the watermark is about to move. That does not hold for a repartition
     // topic, which mixes records from upstream tasks that are at different event times.
     if (source.node.role !== 'repartition') source.watermark.upcoming = time

@@ -75,6 +75,17 @@ it.each([
   expect([task.first(heads)?.topic, task.first(heads.toReversed())?.topic]).toEqual([first, first])
 })
 
+it('a record with a fast clock does not let later rows of a table overtake its topic', () => {
+  const app = streams('app')
+  const prices = app.table('prices', { value: json<number>() })
+  app
+    .stream('orders', TIMED)
+    .join('priced', prices, {}, (_, price) => price)
+    .to('out')
+  const heads = [record('orders', 600, { written: 5 }), record('prices', 10)]
+  expect(start(app).task.first(heads)?.topic).toBe('orders')
+})
+
 it.each([[[5, 20]], [[20]]])('a timer finds no expired state if the watermark advances to %j', (times) => {
   const app = streams('app')
   app
