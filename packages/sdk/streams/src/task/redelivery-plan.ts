@@ -1,5 +1,5 @@
 // A dead letter that is sent back must reach the step that failed, and no step that has already handled it. Its dead
-// letter therefore has a header for each failure, with the step, the event time, and the row unless a source can read it.
+// letter therefore has a header for each failure, with the step, the event time, and the row if other steps made it.
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import type { ConsumedRecord, RecordHeader } from '@millrace/client'

@@ -184,7 +184,7 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
   for (const head of heads) {
     const source = sources.find(({ node }) => node.topic === head.topic) as Source
     if (source.node.role === 'repartition' && findMarker(head) !== null) return head
-    // As for the watermark, no event happens after its record was written. A fast clock would hold back its whole topic.
+    // As for the watermark, no event happens after its record was written. A fast clock would hold back its topic.
     const writtenAt = source.node.role === 'repartition' || head.timestamp < 0 ? Infinity : head.timestamp
     const time = Math.min(source.eventTime(head, now), writtenAt)
     // The next record's event time shows where the watermark is about to move. That does not hold for a repartition
