@@ -38,7 +38,7 @@ it.each(
   ]),
 )('$output output keeps old results with $guarantee and the standard ACLs', async ({ guarantee, existing }) => {
   const timestamp = Date.now() - 30 * DAY_MS
-  const keys = [null, ...'abcdefgh']
+  const keys = [null, 'a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
   const records = [...keys.map((key) => ({ key, value: { time: timestamp } })), { value: '{', timestamp }]
   const topics = { usage: { records, configs: { 'retention.ms': '-1' } }, ...existing }
   await using cluster = await startCluster({ acls: [], topics })
