@@ -214,11 +214,14 @@ export class Traffic implements AsyncDisposable {
   }
 
   private async encodeKey({ topic, key: codec, spelling }: Producer, id: number): Promise<Uint8Array> {
-    const fields = Object.entries(codec.write(keyContent(id)))
-    const isJson = codec.format === json()
-    const data = Object.fromEntries(isJson && spelling === 'reversed' ? fields.toReversed() : fields)
-    const key = await this.encode(codec.format, data, topic, 'key')
-    return isJson && spelling === 'spaced' ? Buffer.from(key.toString().replaceAll(/[:,]/g, '$& ')) : key
+    const data = codec.write(keyContent(id))
+    if (codec.format !== json()) return this.encode(codec.format, data, topic, 'key')
+    // Write JSON without the client's format, as a producer in another language would.
+    const fields = Object.entries(data).map(
+      ([name, value]) => `"${name}":${typeof value === 'bigint' ? value : JSON.stringify(value)}`,
+    )
+    const key = `{${(spelling === 'reversed' ? fields.toReversed() : fields).join()}}`
+    return Buffer.from(spelling === 'spaced' ? key.replaceAll(/[:,]/g, '$& ') : key)
   }
 
   private async encode(format: Format<Data>, data: Data, topic: Topic, part: 'key' | 'value'): Promise<Buffer> {
