@@ -1,4 +1,4 @@
-import { DEAD_LETTER_CONFIGS, ErrorCode, type Logger, MillraceError } from '@millrace/base'
+import { DEAD_LETTER_CONFIGS, ErrorCode, type Logger, MillraceError, namedCommand } from '@millrace/base'
 import {
   BatchError,
   type CallOptions,
@@ -124,7 +124,7 @@ async function findAwaited(
   for (const topic of deleted) {
     const isInternal = internalTopics.some(({ name }) => name === topic)
     const otherwise = isInternal ? 'rename its step and add the old name to dropState' : 'create it yourself'
-    const advice = `its tasks wait for it: run "millrace topic undelete ${topic}", or ${otherwise}`
+    const advice = `its tasks wait for it: run "${namedCommand('topic undelete', topic)}", or ${otherwise}`
     log.warn({}, `the topic ${topic} was deleted, and ${advice}`)
   }
   return deleted
@@ -147,7 +147,7 @@ async function checkNotDeleted({ admin }: Client, stored: Description, missing: 
     'CONFIG_INVALID',
     `The repartition topic ${deleted.name} was deleted, and may have held records that ${application} has not processed.`,
     {
-      fix: `Undelete it. To continue without its records, create it with ${deleted.partitions} partitions, and run "millrace group reset-offsets ${application} --topic ${deleted.name} --to-earliest".`,
+      fix: `Undelete it. To continue without its records, create it with ${deleted.partitions} partitions, and run "${namedCommand('group reset-offsets', application, `--topic ${deleted.name} --to-earliest`)}".`,
     },
   )
 }
@@ -200,7 +200,7 @@ export async function liftRetention(
       () =>
         log.warn(
           { topic },
-          `the topic ${topic} deletes ${what} after the cluster's default retention, and the worker cannot change that: run "millrace topic alter ${topic} --config ${setting}", or give the topic a retention.ms of its own to accept the loss`,
+          `the topic ${topic} deletes ${what} after the cluster's default retention, and the worker cannot change that: run "${namedCommand('topic alter', topic, `--config ${setting}`)}", or give the topic a retention.ms of its own to accept the loss`,
         ),
     )
   }

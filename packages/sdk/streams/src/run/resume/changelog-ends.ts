@@ -1,6 +1,6 @@
 // A backup can lack the records of a changelog, and an undeleted changelog can lack its last ones. The topic keeps its
 // ID in both cases. Each commit therefore records how long the changelogs are at least.
-import { MillraceError } from '@millrace/base'
+import { MillraceError, namedCommand } from '@millrace/base'
 import { changelogTopic, readsTopic, topologyTopic } from '../../graph/topology.ts'
 import type { StoreChange } from '../../task/store.ts'
 import type { TaskScope } from '../input/logs.ts'
@@ -50,7 +50,7 @@ export function checkChangelogEnds(facts: ResumeFacts, { added = [] }: Progress)
         'REQUEST_REFUSED',
         `The changelog ${topic} has lost state: its partition ${partition} ends at offset ${latest}, but had reached offset ${end} at the task's last commit.`,
         {
-          fix: `Restore it from a backup that has its records. To start its step without state, rename the step and add the old name to dropState. To continue with the incomplete state, stop all workers and run "millrace group reset-offsets ${topology.name} --all-topics --to-current".`,
+          fix: `Restore it from a backup that has its records. To start its step without state, rename the step and add the old name to dropState. To continue with the incomplete state, stop all workers and run "${namedCommand('group reset-offsets', topology.name, '--all-topics --to-current')}".`,
         },
       )
     }

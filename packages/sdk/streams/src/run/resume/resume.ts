@@ -10,7 +10,7 @@
 // All three record topic IDs, and do not apply to a topic that has since been recreated. Local state from before a
 // cluster restore has already been deleted when this code runs (see `restore-counts.ts`).
 import { hash } from 'node:crypto'
-import { MillraceError } from '@millrace/base'
+import { MillraceError, namedCommand } from '@millrace/base'
 import type { NewOffset } from '@millrace/client'
 import type { TopicOrigin } from '@millrace/client/internal'
 import type { NodeDescription } from '../../graph/describe.ts'
@@ -237,7 +237,7 @@ export function withinLog(
   return refuse(
     `The task must resume at ${place}.`,
     isRecreated
-      ? `To get the old topic back, see "millrace topic undelete ${topic}". If the new one is a copy with the same offsets, set the group to offset ${wanted} of this partition with "millrace group reset-offsets". Only if all its records are new, set onOutOfRange to 'earliest' to process them, or to 'latest' to skip them.`
+      ? `To get the old topic back, see "${namedCommand('topic undelete', topic)}". If the new one is a copy with the same offsets, set the group to offset ${wanted} of this partition with "millrace group reset-offsets". Only if all its records are new, set onOutOfRange to 'earliest' to process them, or to 'latest' to skip them.`
       : "Set onOutOfRange to 'earliest' to resume at the first remaining record, or to 'latest' to resume with new records.",
   )
 }
