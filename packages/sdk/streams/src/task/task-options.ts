@@ -1,3 +1,4 @@
+import type { ConsumedRecord } from '@millrace/client'
 import type { SubTopology } from '../graph/topology.ts'
 import type { ChannelTimes } from './event-time.ts'
 import type { KeyPage, ScanRange } from './key-scan.ts'
@@ -30,8 +31,8 @@ export interface TaskHost {
   keys(store: string, range: ScanRange): KeyPage | Promise<KeyPage>
   /** Returns the store of a global table. */
   global(store: string): Store<unknown, unknown>
-  /** Queues an output record for the next commit. */
-  send(record: OutputRecord): void
+  /** Queues an output record for the next commit. `input` is the record that has led to it, unless a timer has. */
+  send(record: OutputRecord, input?: ConsumedRecord | null): void
   /** The current limits of a topic that the task writes. Default: none. */
   limits?(topic: string): TopicLimits
   /**

@@ -291,7 +291,7 @@ export class Task {
       else if (node.kind === 'sink') {
         const send: TaskHost['send'] = (record) => {
           if (node.role !== 'topic') this.markers.set(node.topic, '')
-          host.send(record)
+          host.send(record, errors.input)
         }
         const to = { send, limits: () => this.limits(node.topic), now: () => this.wallClock }
         receivers.set(node.name, errors.guard(node.name, sinkOperator(node, to, this.pendingWork(node.name))))

@@ -75,7 +75,7 @@ export class LookupOrder {
   private readonly unsorted: ReadonlySet<string>
   /** The repartition topics whose timestamps must be write times. */
   private readonly stamped: ReadonlySet<string>
-  /** The timestamp of the last input record. */
+  /** The timestamp of the last input record, which stands in for that of a timer's results. */
   private writtenAt = -Infinity
 
   private constructor(deps: LookupOrderDeps) {
@@ -111,8 +111,7 @@ export class LookupOrder {
   }
 
   /** Gives a result the timestamp of its input record, if that is later. Its event time then moves into a header. */
-  withWriteTime(record: OutputRecord): OutputRecord {
-    const { writtenAt } = this
+  withWriteTime(record: OutputRecord, writtenAt = this.writtenAt): OutputRecord {
     if (writtenAt <= record.timestamp || !this.stamped.has(record.topic)) return record
     const hasHeader = ownTime(record) !== record
     const stamped = hasHeader ? { ...record, timestamp: writtenAt } : withAnyTime(record, NO_PAST, writtenAt)

@@ -441,7 +441,7 @@ export class TaskLoop implements Disposable {
       read: (store, key) => (withHeaders.has(store) ? state.getWithHeaders(store, key) : state.get(store, key)),
       keys: (store, range) => state.keys(store, range),
       global,
-      send: (record) => this.send(record),
+      send: (record, input) => this.send(record, input),
       limits: (topic) => this.written.limits(topic),
       now: () => this.inputs.now,
       answered: () => this.inputs.changed(),
@@ -457,8 +457,8 @@ export class TaskLoop implements Disposable {
     }
   }
 
-  private send(record: OutputRecord): void {
-    this.records.push(this.commitRecords.ofResult(this.lookups?.withWriteTime(record) ?? record))
+  private send(record: OutputRecord, input?: ConsumedRecord | null): void {
+    this.records.push(this.commitRecords.ofResult(this.lookups?.withWriteTime(record, input?.timestamp) ?? record))
     this.bytes += record.value?.length ?? 0
   }
 }
