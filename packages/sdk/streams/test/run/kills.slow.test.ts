@@ -120,7 +120,7 @@ it('a stalled worker writes nothing once others have taken over its tasks', asyn
   paused.kill('SIGSTOP')
   await cluster.client.admin.groups.removeMembers('sales')
   await using other = await startWorker(cluster, sales(), { stateDir: await stateFolder() })
-  await expect.poll(() => other.tasks.filter(({ state }) => state === 'running').length).toBe(9)
+  await expect.poll(() => other.tasks.filter(({ state }) => state === 'running').length).toBe(7)
   paused.kill('SIGCONT')
   const more = someSales(300, all.length)
   await cluster.send(
@@ -182,7 +182,7 @@ it('two workers share the tasks, and a third one gets some of them', async () =>
   await using second = await startWorker(cluster, sales(), { stateDir })
   const workers = [first, second]
   const shares = (): number[] => workers.map(({ tasks }) => tasks.length).sort((a, b) => a - b)
-  await expect.poll(shares).toEqual([4, 5])
+  await expect.poll(shares).toEqual([3, 4])
   const all = someSales(300)
   await cluster.send(
     'sales',
@@ -190,7 +190,7 @@ it('two workers share the tasks, and a third one gets some of them', async () =>
   )
   await using third = await startWorker(cluster, sales(), { stateDir })
   workers.push(third)
-  await expect.poll(shares).toEqual([3, 3, 3])
+  await expect.poll(shares).toEqual([2, 2, 3])
   const more = someSales(300, 300)
   await cluster.send(
     'sales',

@@ -131,7 +131,8 @@ export class Deployment implements AsyncDisposable {
     const versions = [...new Set(running.map(({ program }) => program))].map((version) =>
       appOf(name, version).describe('json'),
     )
-    if (tasks.length < 2 * Math.min(...versions.map(({ parts }) => parts.length))) return false
+    const started = new Set(tasks.map(({ id }) => id.slice(0, id.lastIndexOf('-'))))
+    if (started.size < Math.min(...versions.map(({ parts }) => parts.length))) return false
     if (tasks.some(({ state }) => state !== 'running')) return false
     // Do not wait for repartition topics to be consumed while two application versions are running. The sub-topology
     // that reads such a topic may have no tasks until the upgrade completes.
