@@ -54,11 +54,26 @@ it('a sink applies a truncate event', async () => {
   expect(rows()).toBe('3d')
 })
 
-it('a sink rejects an update or delete without a key, instead of keeping the old row', async () => {
+it('a sink applies each change of a table without a key once, to one of the equal rows', async () => {
   const { url, rows } = openFile('CREATE TABLE users (id INTEGER, name TEXT)')
+  const [a, b] = [
+    { id: 1, name: 'a' },
+    { id: 2, name: 'b' },
+  ]
+  const changes = [a, a, a].map((row) => event('c', null, row)).concat(event('u', a, b), event('d', a, null))
+  for (let runs = 0; runs < 2; runs++) {
+    await using run = await runSink(jdbcSink, { 'connection.url': url })
+    await run.put(changes.map(({ topic, value }) => ({ topic, value, timestamp: 1 })))
+    expect([rows(), run.rejected]).toEqual(['1a 2b', []])
+  }
+})
+
+it('a sink rejects an update or delete without a key if no row has its old values', async () => {
+  const { url, rows } = openFile("CREATE TABLE users (id INTEGER, name TEXT); INSERT INTO users VALUES (1, 'a')")
   await using run = await runSink(jdbcSink, { 'connection.url': url })
-  await run.put(CHANGES.map(({ topic, value }) => ({ topic, value })))
-  expect([rows(), run.rejected.map(({ record }) => record.offset)]).toEqual(['1a 2b', [2, 3]])
+  const changes = [event('u', { id: 1, name: 'A' }, { id: 1, name: 'b' }), event('d', { id: 2, name: 'a' }, null)]
+  await run.put(changes.map(({ topic, value }) => ({ topic, value })))
+  expect([rows(), run.rejected.map(({ record }) => record.offset)]).toEqual(['1a', [0, 1]])
 })
 
 it('a sink refuses two fields for one column, and two topics for one table', async () => {
