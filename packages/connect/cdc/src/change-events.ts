@@ -18,7 +18,7 @@ import { Heartbeats } from './heartbeats.ts'
 import type { ClosedWindow } from './incremental-snapshot.ts'
 import type { NameLister } from './missing-tables.ts'
 import { createFilter, compilePattern, splitName, topicName } from './names.ts'
-import { PROTECTED, ProtectedColumns } from './protected-columns.ts'
+import { type ColumnIdentifier, PROTECTED, ProtectedColumns } from './protected-columns.ts'
 import { SignalTable } from './signals.ts'
 import { TableEvents, type EventSettings, Clock } from './table-events.ts'
 import type { TableStates } from './table-states.ts'
@@ -47,6 +47,7 @@ interface StartOptions {
   /** Lists the names of the database. The columns of a table must be in their order. */
   readonly listNames: NameLister<'table' | 'column'>
   readonly includes: (path: Table['path']) => boolean
+  readonly identify?: ColumnIdentifier
 }
 
 /** The offset field that tells the next task that the offsets were reset. */
@@ -55,6 +56,7 @@ const WAS_RESET = 'was_reset'
 /** Converts database changes to Debezium change events. Each task has one instance. */
 export class ChangeEvents {
   readonly signals: SignalTable
+  readonly protectedColumns: ProtectedColumns
   /** Whether `table.include.list` and `table.exclude.list` capture a table. The signaling table is always captured. */
   readonly includes: (path: Table['path']) => boolean
   /** Whether settings without a value stand for exact types. Topics from before version 0.5 keep their types. */
@@ -65,7 +67,6 @@ export class ChangeEvents {
   private readonly settings: EventSettings
   private readonly heartbeats: Heartbeats
   private readonly topics: TopicNames
-  private readonly protectedColumns: ProtectedColumns
 
   /** Throws if a setting is invalid; `eventProblems` reports which one. */
   constructor(options: EventOptions) {
@@ -97,10 +98,10 @@ export class ChangeEvents {
   }
 
   /** Restores what the offsets record about tables, and checks it against the database. Call this before `table`. */
-  async start({ offsets, listNames, includes }: StartOptions): Promise<void> {
+  async start({ offsets, listNames, includes, identify }: StartOptions): Promise<void> {
     const { topics, protectedColumns } = this
     const { states, config } = this.options
-    for (const { records } of [topics, protectedColumns]) records.restore(offsets)
+    topics.records.restore(offsets)
     const tables = (await listNames('table', Number.MAX_SAFE_INTEGER)).map(splitName).filter(includes)
     const server = config['topic.prefix']
     const own = offsets.filter(({ sourcePartition }) => sourcePartition['server'] === server)
@@ -111,13 +112,14 @@ export class ChangeEvents {
     if (this.wasReset) for (const path of tables) if (!this.signals.has(path)) states?.mark(path.join('.'), 'gap')
     for (const path of topics.start(tables))
       if (own.length > 0) states?.mark(path.join('.'), 'unread', 'its topic name was also that of another table')
-    await protectedColumns.start(listNames)
+    if (protectedColumns.hasRules)
+      await protectedColumns.start(offsets, await listNames('column', Number.MAX_SAFE_INTEGER), identify)
   }
 
   /** Puts the offsets that record facts about tables before the items, as `TableStates.saveWith` does. */
   saveWith<Item>(items: readonly Item[]): readonly (Item | SourcePosition | SourceRemoval)[] {
     if (items.length === 0) return items
-    const facts = [this.topics, this.protectedColumns].flatMap(({ records }) => records.takeChanges())
+    const facts = [...this.topics.records.takeChanges(), ...this.protectedColumns.takeChanges()]
     // A commit can end after any offset. The types must precede all others, and a reset must outlast its marks.
     const { typesOffset: types, wasReset } = this
     this.typesOffset = null
@@ -132,8 +134,7 @@ export class ChangeEvents {
    * expose a masked or excluded column.
    */
   table(table: Table): TableEvents {
-    const columns = table.columns.map(({ name }) => name)
-    if (columns.length > 0) this.protectedColumns.check(table.path.join('.'), columns)
+    this.protectedColumns.check(table)
     return new TableEvents(table, this.topics.of(table.path), this.settings)
   }
 
@@ -211,7 +212,7 @@ export function offsetsAfterReset(offsets: readonly SourcePosition[]): readonly 
   const byServer = Map.groupBy(offsets, ({ sourcePartition }) => sourcePartition['server'] ?? null)
   return [...byServer].flatMap(([server, own]) => {
     const { sourcePartition, sourceOffset } = typesOffset(own, { server })
-    const facts = own.filter((offset) => [NAMED, PROTECTED].some((field) => field in offset.sourcePartition))
+    const facts = own.filter((offset) => [NAMED, ...PROTECTED].some((field) => field in offset.sourcePartition))
     return [{ sourcePartition, sourceOffset: { ...sourceOffset, [WAS_RESET]: true } }, ...facts]
   })
 }

@@ -101,7 +101,7 @@ export class TableStates<Position> {
 
   /** Whether a source partition stores the state of a table, rather than a position in the log. */
   static isState(sourcePartition: SourceMap): boolean {
-    return [MARK, READ, REQUEST, NAMED, PROTECTED, EXACT_TYPES].some((field) => field in sourcePartition)
+    return [MARK, READ, REQUEST, NAMED, ...PROTECTED, EXACT_TYPES].some((field) => field in sourcePartition)
   }
 
   /** The tables whose read has begun and not finished. After a restart, the connector resumes or abandons each. */

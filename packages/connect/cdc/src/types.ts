@@ -10,6 +10,10 @@ export interface Table {
    * followed by these parts.
    */
   readonly path: readonly [string, string]
+  /** Identifies the table across renames, if the database has such a number. */
+  readonly id?: number
+  /** Whether `ProtectedColumns.follow` has seen all DDL that led to this version. */
+  readonly isFollowed?: boolean
   readonly columns: readonly Column[]
   /** The names of the columns that identify a row, in the order of the key; empty if there are none. */
   readonly key: readonly string[]
@@ -17,6 +21,8 @@ export interface Table {
 
 export interface Column {
   readonly name: string
+  /** The range in which the column's number lies, if its table has an `id`. A rename does not change the number. */
+  readonly numbers?: readonly [first: number, last: number]
   /** The Connect schema that the column's type maps to, including its nullability and default. */
   readonly schema: Schema
   /** The type as the database names it. */

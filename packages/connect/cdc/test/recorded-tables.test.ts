@@ -1,6 +1,6 @@
 import type { Properties, SourcePosition } from '@millrace/connect'
 import { describe, expect, it } from 'vitest'
-import { ChangeEvents, sourceSchema, type TableEvents } from '../src/index.ts'
+import { ChangeEvents, sourceSchema, type Table, type TableEvents } from '../src/index.ts'
 import { parsed } from './configs.ts'
 
 type Tables = Readonly<Record<string, string>>
@@ -11,7 +11,7 @@ const LOG = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {}, 
 function connector(): (
   properties: Properties,
   tables: Tables,
-) => Promise<(table: string, columns: string) => TableEvents> {
+) => Promise<(table: string, columns: string, more?: Partial<Table>) => TableEvents> {
   const offsets = new Map<string, SourcePosition>()
   return async (properties, tables) => {
     const config = parsed({ 'topic.prefix': 't', ...properties })
@@ -26,11 +26,11 @@ function connector(): (
       )
     await events.start({ offsets: [...offsets.values()], listNames, includes: () => true })
     save()
-    return (table, names) => {
+    return (table, names, more) => {
       const columns = names
         .split(' ')
         .map((name) => ({ name, schema: { type: 'string' as const }, type: { name: 'text' } }))
-      const made = events.table({ path: ['s', table], columns, key: ['id'] })
+      const made = events.table({ path: ['s', table], columns, key: ['id'], ...more })
       save()
       return made
     }
@@ -63,10 +63,18 @@ describe.each(['column.mask.with.8.chars', 'column.exclude.list'])('%s', (key) =
     expect(() => extended(table, columns)).not.toThrow()
   })
 
+  it.each(['id note', 'id note ssn'])('stops at users (%s), unless the log has shown the DDL', async (columns) => {
+    const describeTable = await connector()(rule, USERS)
+    expect(() => describeTable('users', columns)).toThrow('s.users.ssn is gone or has moved')
+    expect(describeTable('users', columns, { isFollowed: true }).topic).toBe('t.s.users')
+  })
+
   it.each([
     ['users', 'id ssn note more'],
     ['users', 'id ssn remark'],
-    ['users', 'id note'],
+    ['users', 'id ssn'],
+    ['users', 'ssn note'],
+    ['users', 'more id ssn note'],
     ['orders', 'id ssn'],
     ['archive', 'id ssn note'],
   ])('spares %s (%s)', async (table, columns) => {

@@ -215,7 +215,10 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       (await readTables(database)).filter(({ path }) => this.includes(path))
     // The recovery modes replace a lost or wrong schema history with the current table structures.
     if (mode === 'recovery' || mode === 'schema_only_recovery')
-      for (const { path, shape } of await tables()) versions.add(path, shape, position)
+      for (const { path, shape } of await tables()) {
+        this.events.protectedColumns.check({ path, columns: shape.columns })
+        versions.add(path, shape, position)
+      }
     else await versions.takeOver(async () => (await tables()).map(({ path }) => path), position)
     this.position = position
     this.progress = progressFields(offset)

@@ -64,7 +64,7 @@ describe.skipIf(!HAS_SERVERS)('a masked column', () => {
     [['DROP email']],
     [['DROP email', 'ADD note text']],
     [['DROP contact', 'ADD note text']],
-    [['DROP email', 'ADD email text', 'RENAME visits TO logins']],
+    [['DROP email', 'ADD email text']],
     [['RENAME contact TO phone', 'DROP phone', 'DROP visits']],
   ])('lets the task continue after %j', async (clauses) => {
     await using database = await createDatabase(server, USERS)

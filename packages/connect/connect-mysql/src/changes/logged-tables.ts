@@ -1,10 +1,11 @@
-import type { ChangeEvents, TableStates } from '@millrace/cdc'
+import { isSameList } from '@millrace/base'
+import type { ChangeEvents, DerivedTable, TableStates } from '@millrace/cdc'
 import type { EventData } from '../binlog/events.ts'
 import type { RowReader, RowsEvent } from '../binlog/rows.ts'
 import type { TableMap } from '../binlog/table-map.ts'
 import type { MySqlConfig } from '../config.ts'
 import { UnreadableChanges } from '../server/errors.ts'
-import type { Path } from '../statements/alter-table.ts'
+import { type Path, renamedColumns } from '../statements/alter-table.ts'
 import { computeEffects } from '../statements/effects.ts'
 import type { Statement } from '../statements/statement.ts'
 import { type CapturedTable, capturedTable, rowReader } from '../tables/captured-table.ts'
@@ -105,10 +106,13 @@ export class LoggedTables {
 
   private async resolveTable(path: Path, map: TableMap, coordinates: BinlogCoordinates): Promise<KnownTable | null> {
     const { charsets, isMariaDb, versions } = this.deps
-    const known = isMariaDb ? await versions.last(path, coordinates) : null
+    const known = await versions.last(path, coordinates)
     if (isMariaDb && isSequence(map, known)) return null
     const { map: visible, rowEnd } = isMariaDb ? visibleMap(map, known) : { map, rowEnd: null }
-    const table = capturedTable(path, await versions.at(visible, coordinates), this.deps)
+    const shape = await versions.at(visible, coordinates)
+    // The names differ if a session has altered the table without the binlog.
+    const [expected, names] = [known, shape].map((version) => version?.columns.map(({ name }) => name).join())
+    const table = capturedTable(path, shape, { ...this.deps, isFollowed: expected === names })
     return { table, reader: rowReader(table.shape, map, charsets), rowEnd }
   }
 
@@ -117,11 +121,30 @@ export class LoggedTables {
    * binlog position, because the reread rows already reflect the statement.
    */
   async applyDdl(statement: Statement, coordinates: BinlogCoordinates): Promise<readonly TableChange[]> {
-    const { versions, foreignKeys } = this.deps
+    const { events, versions, foreignKeys } = this.deps
     await foreignKeys.reload(computeEffects(statement, () => []).map(({ path }) => path))
     const changes = versions.applyDdl(statement, coordinates)
+    if (events.protectedColumns.hasRules)
+      events.protectedColumns.follow(await this.derivedTables(statement, changes, coordinates))
     this.described.clear()
     return changes.filter(({ path }) => !versions.isCovered(path, coordinates))
+  }
+
+  private async derivedTables(
+    statement: Statement,
+    changes: readonly TableChange[],
+    coordinates: BinlogCoordinates,
+  ): Promise<readonly DerivedTable[]> {
+    const { includes, versions } = this.deps
+    const renames = renamedColumns(statement.kind === 'alter' ? statement.clauses : [])
+    const tables: DerivedTable[] = []
+    for (const { kind, path, from } of computeEffects(statement, () => [])) {
+      const [change, isCaptured] = [changes.find((other) => isSameList(other.path, path)), includes(path)]
+      if (kind === 'gone' || (isCaptured && change === undefined)) continue
+      const columns = (await versions.last(path, coordinates))?.columns ?? null
+      tables.push({ path, from, columns, renames, isCaptured, isFirst: change?.hadTable === false })
+    }
+    return tables
   }
 
   /** The table that a statement truncated, if it is captured. */
@@ -131,6 +154,6 @@ export class LoggedTables {
     const shape = versions.isCovered(statement.table, coordinates)
       ? null
       : await versions.last(statement.table, coordinates)
-    return shape === null ? null : capturedTable(statement.table, shape, this.deps)
+    return shape === null ? null : capturedTable(statement.table, shape, { ...this.deps, isFollowed: true })
   }
 }

@@ -97,6 +97,8 @@ export class Snapshot {
     }
     const sourceOffset = toOffset(position, { serverId: 0, seconds: Math.floor(this.commitInfo.micros / SECOND) })
     this.offset = { ...sourceOffset, snapshot: 'INITIAL', ...(this.hasGap && { [AFTER_GAP]: true }) }
+    // Streaming trusts the schema history, so check the protected columns even if no rows are read.
+    for (const { path, shape } of tables) events.protectedColumns.check({ path, columns: shape.columns })
     for (const { path, shape } of tables) versions.add(path, shape, this.seen)
     const read = withRows ? tables.filter(snapshotFilter(context.config, events)) : []
     const names = read.map(({ path }) => path.join('.'))

@@ -87,6 +87,19 @@ export function newPath(table: Path, clauses: readonly (readonly Token[])[], dat
   return table
 }
 
+/** Returns the former name of each column that the clauses rename, by its new name. Both are in lowercase. */
+export function renamedColumns(clauses: readonly (readonly Token[])[]): ReadonlyMap<string, string> {
+  const renames = new Map<string, string>()
+  for (const from of clauses.map((clause) => new Tokens(clause))) {
+    if (!from.skip('RENAME', 'COLUMN') && !from.skip('CHANGE')) continue
+    skipColumn(from)
+    const former = from.name() ?? ''
+    from.skip('TO')
+    renames.set(from.name()?.toLowerCase() ?? '', former.toLowerCase())
+  }
+  return renames
+}
+
 function alter(draft: Draft, from: Tokens): void {
   if (from.skip('ADD')) add(draft, from)
   else if (from.skip('DROP', 'PRIMARY', 'KEY')) keepKey(draft, [])

@@ -21,15 +21,22 @@ export interface CapturedTable {
   readonly reporters: readonly (ReportLoss | undefined)[]
 }
 
+interface CaptureOptions {
+  readonly config: MySqlConfig
+  readonly events: ChangeEvents
+  /** Whether the shape comes from the schema history, rather than from the catalog. */
+  readonly isFollowed?: boolean
+}
+
 export function capturedTable(
   path: Path,
   shape: TableShape,
-  { config, events }: { readonly config: MySqlConfig; readonly events: ChangeEvents },
+  { config, events, isFollowed = false }: CaptureOptions,
 ): CapturedTable {
   const mode = config['bigint.unsigned.handling.mode'] ?? (events.hasExactTypes ? 'precise' : 'long')
   const typed = { ...config, 'bigint.unsigned.handling.mode': mode }
   const values = shape.columns.map((column) => columnValues(column, typed))
-  const table = { path, columns: values.map(({ column }) => column), key: shape.key }
+  const table = { path, columns: values.map(({ column }) => column), key: shape.key, isFollowed }
   const own = events.table(table)
   return { path, shape, events: own, values, reporters: shape.columns.map(({ name }) => own.lossReporter(name)) }
 }

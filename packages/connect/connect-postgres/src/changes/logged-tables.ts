@@ -48,6 +48,7 @@ export const NEWLY_PUBLISHED = 'the table is newly published or included, or its
 export interface CapturedTable extends RowReaders {
   readonly id: number
   readonly path: readonly [string, string]
+  readonly columns: readonly Column[]
   readonly events: TableEvents
   readonly labels: EnumLabels
 }
@@ -230,6 +231,7 @@ export class LoggedTables {
     return {
       id: logged.id,
       path: logged.path,
+      columns: table.columns,
       events: own,
       rows,
       key,

@@ -91,10 +91,10 @@ export class ToastValues {
 
 /**
  * Selects the index of each update with the columns of its row. The row must belong to the logged table, which may have
- * lost its name. Under a row filter, a later version of the row must not be shown.
+ * lost its name, and so may a column. Under a row filter, a later version of the row must not be shown.
  */
 function selectSql(
-  { id, path }: CapturedTable,
+  { id, path, columns: logged }: CapturedTable,
   updates: readonly IncompleteUpdate[],
   columns: readonly string[],
 ): string {
@@ -107,8 +107,12 @@ function selectSql(
     return `SELECT ${at}, ${quote(columns, ', ')} FROM ${quote(path, '.')} WHERE ${same.join(' AND ')}
       AND tableoid IN (TABLE millrace_parts) AND (xmin::text = '${transaction}' OR NOT EXISTS (TABLE millrace_filters))`
   })
+  const numbered = logged.flatMap(({ name, numbers }) =>
+    columns.includes(name) ? `(${numbers?.[0]}, ${escapeLiteral(name)})` : [],
+  )
   return `WITH millrace_parts AS MATERIALIZED (SELECT ${id}::oid UNION SELECT relid::oid FROM pg_partition_tree(${id})),
     millrace_filters AS MATERIALIZED (
       SELECT FROM pg_publication_rel own WHERE prrelid = ${id} AND to_jsonb(own) ->> 'prqual' IS NOT NULL)
-    ${rows.join(' UNION ALL ')}`
+    SELECT * FROM (${rows.join(' UNION ALL ')}) found WHERE ${columns.length} =
+      (SELECT count(*) FROM pg_attribute WHERE attrelid = ${id} AND (attnum, attname) IN (${numbered.join()}))`
 }

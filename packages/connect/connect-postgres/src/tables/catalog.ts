@@ -52,6 +52,9 @@ export const IS_USER_TABLE = "relpersistence = 'p' AND nspname !~ '^pg_' AND nsp
 
 interface ColumnRow {
   readonly name: string
+  readonly number: number
+  /** Whether every Relation message that has a later column has this one too. */
+  readonly isAlwaysLogged: boolean
   readonly type: number
   readonly required: boolean
   readonly generated: boolean
@@ -61,13 +64,16 @@ interface ColumnRow {
 /**
  * Selects a table's columns. `pg_get_expr` gets 0 instead of the table's OID, which is not needed to format defaults.
  * With the OID, the function would wait for a migration's lock on the table, and that migration may itself be waiting
- * for the connector's snapshot.
+ * for the connector's snapshot. A dropped column is included while the slot `$2` may have changes that contain it.
  */
 const COLUMNS = `
   SELECT attname AS name, atttypid AS type, attnotnull AS required, attgenerated <> '' AS generated,
-    CASE attgenerated WHEN '' THEN pg_get_expr(adbin, 0) END AS default
+    CASE attgenerated WHEN '' THEN pg_get_expr(adbin, 0) END AS default, attnum AS number,
+    NOT attisdropped AND attgenerated = '' AND NOT EXISTS
+      (SELECT FROM pg_publication_rel r WHERE prrelid = $1 AND to_jsonb(r) ->> 'prattrs' IS NOT NULL) AS "isAlwaysLogged"
   FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
-  WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped
+  WHERE attrelid = $1 AND attnum > 0 AND NOT (attisdropped AND EXISTS
+    (SELECT FROM pg_replication_slots WHERE slot_name = $2 AND age(pg_attribute.xmin) > age(catalog_xmin)))
   ORDER BY attnum`
 
 /**
@@ -110,7 +116,7 @@ export async function readableTable(
   const intervals = config['interval.handling.mode'] ?? (events.hasExactTypes ? 'string' : 'numeric')
   const typed = { ...config, 'interval.handling.mode': intervals }
   const [columns, keys, types] = [
-    await sql.query<ColumnRow>(COLUMNS, [logged.id]),
+    await sql.query<ColumnRow>(COLUMNS, [logged.id, config['slot.name']]),
     await readKeys(sql, [logged.id]),
     await sql.query<TypeRow>(TYPES, [logged.columns.map(({ typeId }) => typeId)]),
   ]
@@ -119,6 +125,7 @@ export async function readableTable(
   const now = { key: keys.get(logged.id), generated, isGone: columns.rows.length === 0 }
   const known = new Map(columns.rows.map((row) => [row.name, row]))
   const key = resolveKey(logged, now, earlier)
+  const numbers = columnNumbers(logged, columns.rows)
   const made = logged.columns.map((column) => {
     const row = known.get(column.name)
     const same = row?.type === column.typeId ? row : undefined
@@ -128,11 +135,30 @@ export async function readableTable(
   })
   const hasDeferrableKey = logged.identity === 'f' && now.key?.isDeferrable === true
   return {
+    id: logged.id,
     path: logged.path,
     key,
     hasDeferrableKey,
-    columns: made.map(({ column }) => column),
+    columns: made.map(({ column }, at) => ({ ...column, numbers: numbers(at) })),
     types: made.map(({ type }) => type),
+  }
+}
+
+/**
+ * Returns the range of the `attnum` of a logged column. A Relation message has no numbers, but lists its columns in
+ * their order. If that leaves a choice, the column that has the name now is taken.
+ */
+function columnNumbers(
+  { columns }: LoggedTable,
+  rows: readonly ColumnRow[],
+): (at: number) => NonNullable<Column['numbers']> {
+  const alwaysLogged = rows.flatMap(({ isAlwaysLogged }, at) => (isAlwaysLogged ? at : []))
+  return (at) => {
+    const last = Math.min(alwaysLogged[at] ?? Infinity, rows.length - columns.length + at)
+    const candidates = rows.slice(at, Math.max(0, last + 1))
+    const named = candidates.find(({ name }) => name === columns[at]?.name)
+    // A dropped table has left no rows in the catalog.
+    return [(named ?? candidates[0])?.number ?? at + 1, (named ?? candidates.at(-1))?.number ?? Infinity]
   }
 }
 

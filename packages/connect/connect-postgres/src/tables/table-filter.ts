@@ -1,4 +1,4 @@
-import { type ChangeEvents, createFilter, MissingTables, type NameLister } from '@millrace/cdc'
+import { type ChangeEvents, type ColumnIdentifier, createFilter, MissingTables, type NameLister } from '@millrace/cdc'
 import type { Client } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 import { queryWithTimeout } from '../server/connection.ts'
@@ -38,11 +38,12 @@ const LISTS = {
 
 const FROM = `FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace`
 const WHERE = `WHERE relkind IN ('r', 'p') AND ${IS_USER_TABLE}`
+const COLUMN = `nspname || '.' || relname || '.' || attname`
+const FROM_COLUMNS = `${FROM} JOIN pg_attribute ON attrelid = pg_class.oid ${WHERE} AND attnum > 0 AND NOT attisdropped`
 const NAMES = {
   schema: `SELECT DISTINCT nspname AS name ${FROM} ${WHERE} ORDER BY 1`,
   table: `SELECT nspname || '.' || relname AS name ${FROM} ${WHERE} ORDER BY 1`,
-  column: `SELECT nspname || '.' || relname || '.' || attname AS name ${FROM} JOIN pg_attribute ON attrelid = pg_class.oid
-    ${WHERE} AND attnum > 0 AND NOT attisdropped ORDER BY nspname, relname, attnum`,
+  column: `SELECT ${COLUMN} AS name ${FROM_COLUMNS} ORDER BY nspname, relname, attnum`,
 }
 
 export function missingTables(config: PostgresConfig): MissingTables<keyof typeof LISTS> {
@@ -57,4 +58,10 @@ export function nameLister(sql: Client): NameLister<keyof typeof LISTS> {
     const { rows } = await sql.query<{ name: string }>(queryWithTimeout(`${NAMES[kind]} LIMIT ${max}`))
     return rows.map(({ name }) => name)
   }
+}
+
+export function columnIdentifier(sql: Client): ColumnIdentifier {
+  const text = `SELECT ${COLUMN} AS name, attrelid AS id, attnum AS number ${FROM_COLUMNS} AND ${COLUMN} IN (SELECT unnest($1::text[]))`
+  return async (names) =>
+    (await sql.query<{ name: string; id: number; number: number }>(queryWithTimeout(text, [names]))).rows
 }
