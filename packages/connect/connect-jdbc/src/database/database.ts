@@ -177,6 +177,8 @@ export interface Database {
   identity(table: TableName): Promise<string | null>
   /** Whether the table has a row with the given key. `rows` must contain exactly one key. */
   has(key: Omit<Write, 'action'>): Promise<boolean>
+  /** Deletes one of the rows that have these values, including nulls. Returns false if there is none. */
+  deleteOne(table: TableName, columns: readonly Column[], values: readonly SqlValue[]): Promise<boolean>
   /** Runs a query for one text column, as a part of the transaction. Returns null if it finds no row. */
   firstValue(sql: string): Promise<string | null>
   /** Deletes all rows, as a part of the transaction. */

@@ -101,6 +101,9 @@ function sameSql(key: readonly WrittenColumn[], literals: readonly string[]): st
   return key
     .map(({ column, name, at }) => {
       const value = literals[at] ?? ''
+      if (value === 'null') return `${name} IS NULL`
+      // A JSON column would be compared with a JSON string.
+      if (column.kind === 'json') return `JSON_EXTRACT(${name}, '$') = JSON_EXTRACT(${value}, '$')`
       if (column.isLoose !== true || !value.startsWith("'")) return `${name} = ${value}`
       // CHAR columns drop trailing spaces, so trim the value too.
       const text = column.type === 'char' ? `RTRIM(${value})` : value
@@ -112,6 +115,14 @@ function sameSql(key: readonly WrittenColumn[], literals: readonly string[]): st
 /** Builds a query that checks whether a row with the given key exists. */
 export function existsSql(database: Database, { table, columns, rows: [row = []] }: Omit<Write, 'action'>): string {
   return `SELECT 1 FROM ${tableSql(database, table)} WHERE ${sameSql(writtenColumns(database, columns), rowLiterals(row, columns))} LIMIT 1`
+}
+
+export function deleteOneSql(
+  database: Database,
+  { table, columns }: Pick<Write, 'table' | 'columns'>,
+  values: readonly SqlValue[],
+): string {
+  return `DELETE FROM ${tableSql(database, table)} WHERE ${sameSql(writtenColumns(database, columns), rowLiterals(values, columns))} LIMIT 1`
 }
 
 /** Returns the SQL for all rows, in as few parts as the server allows. */

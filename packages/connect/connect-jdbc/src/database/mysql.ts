@@ -38,7 +38,7 @@ import {
 } from './mysql-errors.ts'
 import { type Capabilities, prepareSession, queryRows } from './mysql-session.ts'
 import { type OpenTransactions, parseInnodbStatus } from './open-transactions.ts'
-import { buildStatement, existsSql, joinWithin, literal, namedColumns, statementTexts } from './mysql-statements.ts'
+import { buildStatement, deleteOneSql, existsSql, joinWithin, literal, namedColumns, statementTexts } from './mysql-statements.ts'
 
 /** How long closing a connection may wait for a statement. */
 const CLOSE_MS = 1_000
@@ -161,6 +161,12 @@ class MysqlDatabase implements Database {
 
   async has(key: Omit<Write, 'action'>): Promise<boolean> {
     return (await queryRows(this.connection, existsSql(this, key)).catch(withoutRows)).length > 0
+  }
+
+  async deleteOne(table: TableName, columns: readonly Column[], values: readonly SqlValue[]): Promise<boolean> {
+    const sql = deleteOneSql(this, { table, columns }, values)
+    const [{ affectedRows }] = await this.promised.query<mysql.ResultSetHeader>(sql).catch(withoutRows)
+    return affectedRows > 0
   }
 
   /**

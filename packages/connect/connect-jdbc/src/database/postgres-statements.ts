@@ -10,7 +10,7 @@ import {
   writableColumns,
 } from './database.ts'
 
-type Search = Omit<Write, 'action'> & { readonly action: 'find' }
+type Search = Omit<Write, 'action'> & { readonly action: 'find' | 'deleteOne' }
 
 interface WrittenColumn {
   readonly column: Column
@@ -31,6 +31,9 @@ export function writeSql(database: Database, { action, table, columns, keyLength
   const isSame = key.map((keyPart) => sameSql(keyPart, keyPart.value)).join(' AND ')
   const others = updatableColumns(all, keyLength)
   if (action === 'find') return `SELECT FROM ${to} AS t, ${from} WHERE ${isSame}`
+  if (action === 'deleteOne')
+    return `DELETE FROM ${to} WHERE (tableoid, ctid) =
+      (SELECT t.tableoid, t.ctid FROM ${to} AS t, ${from} WHERE ${all.map(sameOrNullSql).join(' AND ')} LIMIT 1)`
   if (action === 'delete') return `DELETE FROM ${to} AS t USING ${from} WHERE ${isSame}`
   if (action === 'update')
     return `UPDATE ${to} AS t SET ${others.map(({ name, value }) => `${name} = ${value}`).join()} FROM ${from} WHERE ${isSame}`
@@ -60,6 +63,13 @@ function conflictSql(key: readonly WrittenColumn[], others: readonly WrittenColu
 function sameSql({ column, name }: WrittenColumn, value: string): string {
   const isSame = `t.${name} = ${value}`
   return column.isLoose ? `${isSame} AND t.${name}::text COLLATE "C" = ${value}::text COLLATE "C"` : isSame
+}
+
+/** Types such as `json` and `point` have no equality operator, so their text is compared. */
+function sameOrNullSql(written: WrittenColumn): string {
+  const { column, name, value } = written
+  const isSame = /^(json|array|other)$/.test(column.kind) ? `t.${name}::text = ${value}::text` : sameSql(written, value)
+  return `(${isSame} OR (t.${name} IS NULL AND ${value} IS NULL))`
 }
 
 /** Whether a column's values must be sent as text, because `unnest` would expand arrays and composite types. */

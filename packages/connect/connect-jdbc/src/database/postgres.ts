@@ -186,6 +186,12 @@ class PostgresDatabase implements Database {
     return (await this.client.query(sql, toColumnArrays(key)).catch(withoutRows)).rowCount !== 0
   }
 
+  async deleteOne(table: TableName, columns: readonly Column[], values: readonly SqlValue[]): Promise<boolean> {
+    const write = { table, columns, keyLength: 0, rows: [values] }
+    const sql = writeSql(this, { ...write, action: 'deleteOne' })
+    return (await this.client.query(sql, toColumnArrays(write)).catch(withoutRows)).rowCount !== 0
+  }
+
   async firstValue(text: string): Promise<string | null> {
     return (await this.client.query<string[]>({ text, rowMode: 'array' })).rows[0]?.[0] ?? null
   }

@@ -103,6 +103,13 @@ class SqliteDatabase implements Database {
     return this.database.prepare(sql).get(...values, ...values) !== undefined
   }
 
+  async deleteOne(table: TableName, columns: readonly Column[], values: readonly SqlValue[]): Promise<boolean> {
+    const [from, isSame] = [tableSql(this, table), columns.map(({ name }) => `${this.quote(name)} COLLATE BINARY IS ?`)]
+    const sql = `DELETE FROM ${from} WHERE _rowid_ = (SELECT _rowid_ FROM ${from} WHERE ${isSame.join(' AND ')})`
+    const inputs = columns.map((column, at) => toInputValue(values[at] as SqlValue, column))
+    return Number(this.database.prepare(sql).run(...inputs).changes) > 0
+  }
+
   async firstValue(sql: string): Promise<string | null> {
     const row = this.database.prepare(sql).get()
     return row === undefined ? null : String(Object.values(row)[0])

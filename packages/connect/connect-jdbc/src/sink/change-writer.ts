@@ -22,6 +22,8 @@ export interface Change extends ChangeRecords {
   readonly oldKeys: readonly Row[]
   /** Whether the row's key has changed. This can be true even if the old key is unknown. */
   readonly hasMoved: boolean
+  /** For an update or delete without a key: the old values of the row's columns, by which the row is found. */
+  readonly before?: readonly SqlValue[]
   /** Whether the source may have sent this change before. */
   readonly mayBeDuplicate?: boolean
   /** For a merged change, the original changes in order. Changes to a row are merged while they await a retry. */
@@ -70,8 +72,12 @@ export class ChangeWriter {
     const pending: RowChange[] = []
     const store = (): Promise<void> => this.database.write(order.statements(pending.splice(0), mode))
     for (const change of changes) {
-      const { table, operation, row } = change
-      if (operation === 'truncate' || change.oldKeys.length > 0 || (change.hasMoved && isPartial(row))) {
+      const { table, operation, row, before } = change
+      if (before !== undefined) {
+        await store()
+        if (!(await this.database.deleteOne(table, row.columns, before))) throw missingRowError(table)
+        if (operation === 'write') pending.push({ table, operation, row })
+      } else if (operation === 'truncate' || change.oldKeys.length > 0 || (change.hasMoved && isPartial(row))) {
         await store()
         await (operation === 'truncate' ? this.database.empty(table) : this.move(change))
       } else pending.push({ table, operation, row })
@@ -251,6 +257,12 @@ function supersede(earlier: Change, later: Change): Change {
   const merged = { ...later, oldKeys, parts: [...(earlier.parts ?? [earlier]), ...(later.parts ?? [later])] }
   if (later.operation !== 'write' || earlier.operation !== 'write') return merged
   return { ...merged, row: mergeRows(earlier.row, later.row), hasMoved: later.hasMoved || earlier.hasMoved }
+}
+
+function missingRowError(table: TableName): RefusedError {
+  return new RefusedError(
+    `The change event has no key, and no row of ${plainName(table)} has its old values. Use a topic with one partition that has all rows, or give the records a key. To skip deletes and append updates, set delete.enabled=false.`,
+  )
 }
 
 function lostValueError({ columns, values }: Row): RefusedError {

@@ -16,7 +16,7 @@ export interface LayoutField {
 export interface Layout {
   readonly fields: readonly LayoutField[]
   readonly keyLength: number
-  /** Whether the record is a delete, which has only a key and no row. */
+  /** Whether the record is a delete by key, which has no other fields. */
   readonly isDeletion: boolean
   /** Whether the records are change events, whose values are in Debezium's formats even if no schema says so. */
   readonly isChangeEvent: boolean
@@ -46,7 +46,7 @@ export class Layouts {
       throw new RefusedError('The record has no key, but pk.mode=record_key takes the primary key from it.')
     const ofValue = event.schema ?? PLAIN_JSON
     const known = getOrInsert(this.bySchema, ofValue, () => new Map<string, Layout>())
-    const shape = `${record.topic} ${this.shapeKey(record.key)} ${event.schema === null ? fieldNames(event.row) : ''}${event.operation}${event.source === null ? '' : '!'}`
+    const shape = `${record.topic} ${this.shapeKey(record.key)} ${event.schema === null ? fieldNames(event.row ?? event.before) : ''}${event.operation}${event.source === null ? '' : '!'}`
     const layout = known.get(shape) ?? this.create(record, event)
     // Bound the cache, because records may keep arriving with new field names.
     if (known.size > MAX_SHAPES) known.clear()
@@ -62,11 +62,11 @@ export class Layouts {
 
   private create(record: SinkRecord, event: ChangeEvent): Layout {
     const key = this.primaryKeyFields(record, event)
-    const isDeletion = event.operation === 'delete'
+    const isDeletion = event.operation === 'delete' && key.length > 0
     const names = new Set(key.map(({ name }) => name))
     const others = isDeletion
       ? []
-      : listFields(event.schema, event.row).filter(
+      : listFields(event.schema, event.row ?? event.before).filter(
           ({ name }) => !names.has(name) && this.settings.stores(record.topic, name),
         )
     const fields = [...key, ...others.map(({ name, schema }) => ({ name, schema, of: fieldGetter(name) }))]

@@ -145,10 +145,11 @@ export class RecordWriter {
   }
 
   private hasEffect({ operation, before }: ChangeEvent): boolean {
-    const { deletes, truncates, refusesUnkeyed, keyMode } = this.settings
-    if (refusesUnkeyed && before !== null && (operation === 'delete' || keyMode === 'none'))
+    const { deletes, truncates, refusesUnkeyed, findsOldRows } = this.settings
+    if (findsOldRows && operation === 'delete' && before !== null) return true
+    if (refusesUnkeyed && operation === 'delete' && before !== null)
       throw new RefusedError(
-        'The sink cannot tell which row this change event updates or deletes. Give the records a key and set pk.mode=record_key. To skip deletes and append updates, set delete.enabled=false.',
+        'The sink cannot tell which row this change event deletes. Set pk.mode=record_key. To skip deletes, set delete.enabled=false.',
       )
     return operation === 'write' || (operation === 'delete' && deletes) || (operation === 'truncate' && truncates)
   }
@@ -255,8 +256,8 @@ export class RecordWriter {
    * value.
    */
   private needsDeduplication(steps: readonly ParsedRecord[]): boolean {
-    const { mode, keyMode } = this.settings
-    if (keyMode === 'none') return false
+    const { mode, keyMode, findsOldRows } = this.settings
+    if (keyMode === 'none') return findsOldRows && steps.some(({ event }) => event.source !== null)
     return mode === 'insert' || steps.some(({ event }) => Object.values(event.row ?? {}).some(isUnavailable))
   }
 

@@ -183,6 +183,8 @@ export interface SinkSettings {
   readonly truncates: boolean
   /** Whether a change of an unidentified row is rejected, because no setting asks to skip or append it. */
   readonly refusesUnkeyed: boolean
+  /** Whether the row of an update or delete without a key is found by its old values. */
+  readonly findsOldRows: boolean
   readonly truncatesShared: boolean
   readonly rounds: boolean
   readonly timeUnit: SinkConfig['time.unit']
@@ -206,7 +208,7 @@ export interface SinkSettings {
 }
 
 /** How records change their tables. The defaults differ for change events with a key, whose table is a copy. */
-type WriteSettings = Pick<SinkSettings, 'mode' | 'keyMode' | 'deletes' | 'truncates' | 'refusesUnkeyed'>
+type WriteSettings = Pick<SinkSettings, 'mode' | 'keyMode' | 'deletes' | 'truncates' | 'refusesUnkeyed' | 'findsOldRows'>
 
 function writeSettings(config: SinkConfig, kind: RecordKind): WriteSettings {
   const { 'insert.mode': givenMode, 'delete.enabled': givenDeletes } = config
@@ -218,7 +220,8 @@ function writeSettings(config: SinkConfig, kind: RecordKind): WriteSettings {
   const isLog = givenMode === 'insert' || givenKeyMode === 'none' || keyMode === 'kafka'
   const deletes = givenDeletes ?? (keyMode === 'record_key' && mode !== 'insert')
   const refusesUnkeyed = !isLog && !deletes && givenDeletes === null
-  return { mode, keyMode, deletes, truncates: config['truncate.enabled'] ?? !isLog, refusesUnkeyed }
+  const findsOldRows = refusesUnkeyed && keyMode === 'none'
+  return { mode, keyMode, deletes, truncates: config['truncate.enabled'] ?? !isLog, refusesUnkeyed, findsOldRows }
 }
 
 export function sinkSettings(config: SinkConfig, properties: Properties, kind: RecordKind = 'other'): SinkSettings {

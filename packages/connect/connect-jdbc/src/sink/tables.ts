@@ -37,7 +37,7 @@ const KINDS: readonly (readonly [RegExp, ColumnKind])[] = [
 /** A schema change that the sink makes outside of the transaction that writes rows. */
 export type TableChange = { readonly table: TableName } & (
   | { readonly kind: 'create'; readonly layout: Layout }
-  | { readonly kind: 'add'; readonly fields: readonly LayoutField[] }
+  | { readonly kind: 'add'; readonly fields: readonly LayoutField[]; readonly isCopy: boolean }
   | { readonly kind: 'widen'; readonly column: Column; readonly wider: WiderType }
 )
 
@@ -45,6 +45,8 @@ interface ColumnOptions {
   readonly isKey?: boolean
   /** Whether the column is being added to an existing table, which may have rows. */
   readonly isNew?: boolean
+  /** Whether the table copies a source table, whose column may be dropped, renamed or made nullable. */
+  readonly isCopy: boolean
   readonly hasDefaults: boolean
 }
 
@@ -62,7 +64,7 @@ export class Tables {
 
   change(database: Database, change: TableChange): Promise<void> {
     if (change.kind === 'create') return this.create(database, change.table, change.layout)
-    return change.kind === 'add' ? this.addColumns(database, change.table, change.fields) : this.widen(database, change)
+    return change.kind === 'add' ? this.addColumns(database, change) : this.widen(database, change)
   }
 
   private async widen(database: Database, { table, column, wider }: TableChange & { kind: 'widen' }): Promise<void> {
@@ -74,11 +76,11 @@ export class Tables {
     this.log.info({ sql }, 'table changed')
   }
 
-  private async create(database: Database, name: TableName, { fields, keyLength }: Layout): Promise<void> {
+  private async create(database: Database, name: TableName, { fields, keyLength, isChangeEvent }: Layout): Promise<void> {
     const key = fields.slice(0, keyLength).map((field) => database.quote(this.columnName(field)))
     const statement = (hasDefaults: boolean): string => {
       const columns = fields.map((field, at) =>
-        this.columnSql(database, name, field, { isKey: at < keyLength, hasDefaults }),
+        this.columnSql(database, name, field, { isKey: at < keyLength, isCopy: isChangeEvent, hasDefaults }),
       )
       if (key.length > 0) columns.push(`PRIMARY KEY (${key.join()})`)
       return `CREATE TABLE IF NOT EXISTS ${tableSql(database, name)} (${columns.join(', ')})`
@@ -86,10 +88,10 @@ export class Tables {
     await this.run(database, statement, async () => (await database.target(name)) !== null)
   }
 
-  private async addColumns(database: Database, name: TableName, fields: readonly LayoutField[]): Promise<void> {
+  private async addColumns(database: Database, { table: name, fields, isCopy }: TableChange & { kind: 'add' }): Promise<void> {
     for (const field of fields) {
       const statement = (hasDefaults: boolean): string =>
-        `ALTER TABLE ${tableSql(database, name)} ADD COLUMN ${this.columnSql(database, name, field, { isNew: true, hasDefaults })}`
+        `ALTER TABLE ${tableSql(database, name)} ADD COLUMN ${this.columnSql(database, name, field, { isNew: true, isCopy, hasDefaults })}`
       await this.run(database, statement, async () => {
         const columns = await database.target(name)
         return columns !== null && findColumn(columns, field.name) !== null
@@ -125,7 +127,7 @@ export class Tables {
     database: Database,
     table: TableName,
     field: LayoutField,
-    { isKey = false, isNew = false, hasDefaults }: ColumnOptions,
+    { isKey = false, isNew = false, isCopy, hasDefaults }: ColumnOptions,
   ): string {
     const { name, schema } = field
     if (schema === null)
@@ -135,7 +137,7 @@ export class Tables {
     const type = database.typeFor(schema, isKey)
     const standard = isKey || !hasDefaults ? null : this.defaultSql(database, field, type)
     // Existing rows have no value, so a new column must have a default or be nullable.
-    const isRequired = isKey || (schema.optional !== true && (!isNew || standard !== null))
+    const isRequired = isKey || (schema.optional !== true && !isCopy && (!isNew || standard !== null))
     const parts = [database.quote(this.columnName(field)), type, isRequired ? 'NOT NULL' : '']
     return [...parts, standard === null ? '' : `DEFAULT ${standard}`].filter((part) => part !== '').join(' ')
   }

@@ -76,6 +76,11 @@ export class Target {
     const values = fields.map((bound) => this.convertValue(bound, bound.field.of(record, event.row)))
     const row = { columns, values, keyLength: layout.keyLength }
     if (layout.isDeletion) return { record, table, operation: 'delete', row, oldKeys: NONE, hasMoved: false }
+    if (this.settings.findsOldRows && event.before !== null) {
+      const before = fields.map((bound) => this.convertValue(bound, bound.field.of(record, event.before)) ?? null)
+      const operation = event.row === null ? 'delete' : 'write'
+      return { record, table, operation, row, before, oldKeys: NONE, hasMoved: false }
+    }
     const formers = this.settings.deletes ? this.formerKeys(step, fields, row) : NONE
     const hasMoved = formers.length > 0 || isNewKeyHalf(record)
     return {
@@ -95,7 +100,7 @@ export class Target {
     const missing = layout.fields.filter(({ name }) => findColumn(columns, name) === null)
     if (missing.length > 0) {
       const lack = `The table ${plainName(table)} has no column ${missing.map(({ name }) => name).join(', ')}.`
-      if (settings.evolves) throw new NeedsChange(lack, { kind: 'add', table, fields: missing })
+      if (settings.evolves) throw new NeedsChange(lack, { kind: 'add', table, fields: missing, isCopy: layout.isChangeEvent })
       throw new RefusedError(
         `${lack} Add it, set auto.evolve=true, or choose the fields to store with fields.whitelist.`,
       )
