@@ -253,7 +253,8 @@ it.each([
 
 it.each([
   ['ADD n int, ADD m text DEFAULT NULL, DROP price', null, null],
-  ['RENAME COLUMN name TO title, MODIFY id integer(11) NOT NULL', null, null],
+  ['MODIFY id integer(11) NOT NULL', null, null],
+  ['RENAME COLUMN name TO title', 'altered', 'altered'],
   ['MODIFY id bigint, MODIFY at datetime(6), MODIFY name text', null, null],
   ['MODIFY id decimal(10), MODIFY price decimal(12,4), MODIFY name varchar(10)', null, null],
   ['MODIFY id bigint unsigned', null, 'rekeyed'],

@@ -178,8 +178,8 @@ export class LoggedTables {
     if (name !== null && hasOtherKey(this.tables.get(id)?.table ?? null, table, logged))
       this.deps.states.mark(path.join('.'), 'rekeyed')
     this.tables.set(id, { logged, transaction, table, name, needsRead })
-    if (name !== null && transaction !== null)
-      this.files.onDescribed(id, await this.deps.loggedNames(logged, transaction))
+    const names = name === null || transaction === null ? null : await this.deps.loggedNames(logged, transaction)
+    if (names !== null && this.files.onDescribed(id, names)) this.deps.states.mark(path.join('.'), 'altered')
     this.described = id
     return table !== null
   }

@@ -1,8 +1,9 @@
 import type { Client } from 'pg'
 import { queryWithTimeout } from '../server/connection.ts'
 
-// A column that is dropped and added again loses its values, while the topic keeps them under the same name. The
-// catalog forgets the name of a dropped column, so offsets store a short hash of each name, in column order.
+// A column that is dropped and added again loses its values, while the topic keeps them under the same name. A renamed
+// column has values that the topic has under another name. The catalog forgets former names, so offsets store a short
+// hash of each name, in column order.
 
 /** The hashes of each table's column names, by OID. */
 export type ColumnNames = Readonly<Record<number, string>>
@@ -59,6 +60,14 @@ export function findReused(now: string, { seen, logged }: { readonly seen: strin
   const [before, after] = [split(seen), split(now)]
   const dropped = [seen, logged].flatMap((names) => split(names).filter((_, at) => after[at] === DROPPED))
   return after.findLastIndex((hash, at) => hash !== DROPPED && hash !== before[at] && dropped.includes(hash)) + 1
+}
+
+/** Whether a column has different names in two versions. `key` lists the numbers of the columns to leave out. */
+export function hasRename(one: string, other: string, key = '1'): boolean {
+  const [names, numbers] = [split(other), key.split(' ').map(Number)]
+  return split(one).some(
+    (hash, at) => hash !== DROPPED && ![hash, DROPPED].includes(names[at] ?? hash) && !numbers.includes(at + 1),
+  )
 }
 
 function split(hashes: string): readonly string[] {

@@ -3,7 +3,7 @@ import type { Horizon } from '../replication/position.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 import { isMissing } from '../server/errors.ts'
 import { unlessLocked } from '../server/locks.ts'
-import { type ColumnNames, countColumns, currentNames, findReused, withNames } from './column-names.ts'
+import { type ColumnNames, countColumns, currentNames, findReused, hasRename, withNames } from './column-names.ts'
 import { keyNumbers } from './table-keys.ts'
 import { type NamedTable, packJson, partitionId, unpackJson } from './topic-tables.ts'
 
@@ -108,9 +108,9 @@ const SAMPLE = (table: string): string => `
   FROM (SELECT xmin AS id FROM ONLY ${table} LIMIT 1000) sample`
 
 /**
- * Notices DDL that changes rows without a trace in the stream: a column with a default or the name of a dropped one, a
- * conversion of values, SET UNLOGGED, or the truncation of one partition. All but the new columns give the table a new
- * file. So do VACUUM FULL and CLUSTER, but their rows keep the IDs of the transactions that wrote them.
+ * Notices DDL that changes rows without a trace in the stream: a column with a default or a new name, a conversion of
+ * values, SET UNLOGGED, or the truncation of one partition. All but the changes of columns give the table a new file.
+ * So do VACUUM FULL and CLUSTER, but their rows keep the IDs of the transactions that wrote them.
  */
 export class TableFiles {
   /** The serialized state. It is null until the first search after an offset of Debezium or an earlier release. */
@@ -178,13 +178,16 @@ export class TableFiles {
     if (stored !== null) this.store({ ...stored, emptied: { ...stored.emptied, [id]: emptied } })
   }
 
-  /** Records the column names of a Relation message. */
-  onDescribed(id: number, hashes: string): void {
+  /** Records the column names of a Relation message. Returns whether an earlier message had other names. */
+  onDescribed(id: number, hashes: string): boolean {
     const { stored } = this
-    const seen = stored?.columns?.[id] ?? ''
-    if (stored === null || withNames(hashes, seen) === seen) return
-    this.justLogged[id] = withNames(hashes, stored.logged?.[id] ?? '')
-    this.store({ ...stored, logged: { ...stored.logged, ...this.justLogged } })
+    if (stored === null) return false
+    const [seen, logged] = [stored.columns?.[id] ?? '', stored.logged?.[id] ?? '']
+    if (withNames(hashes, seen) !== seen) {
+      this.justLogged[id] = withNames(hashes, logged)
+      this.store({ ...stored, logged: { ...stored.logged, ...this.justLogged } })
+    }
+    return hasRename(hashes, logged, stored.keys?.[id])
   }
 
   /** Compares the catalog with the stored state. Returns null if they agree. */
@@ -216,8 +219,9 @@ export class TableFiles {
     const reasons = new Map<NamedTable, FileReason>()
     for (const table of tables) {
       const { id } = table
-      if (findReused(columns[id] ?? '', { seen: seen[id] ?? '', logged: logged[id] ?? '' }) > 0)
-        reasons.set(table, 'altered')
+      const [now, former] = [columns[id] ?? '', { seen: seen[id] ?? '', logged: logged[id] ?? '' }]
+      const isRenamed = !this.unused.has(id) && Object.values(former).some((names) => hasRename(now, names, keys[id]))
+      if (isRenamed || findReused(now, former) > 0) reasons.set(table, 'altered')
     }
     for (const { table, filledColumn, rewrite, isReplaced } of changes) {
       const [count = 0, truncation = null] = emptied[table.id] ?? []
