@@ -57,7 +57,8 @@ const TABLES = `
  * exactly the captured tables.
  *
  * If a table has no replica identity and its updates and deletes are published, PostgreSQL rejects those statements.
- * Such tables therefore go into the second publication, which publishes only inserts and truncates.
+ * Such tables therefore go into the second publication, which publishes only inserts and truncates, until
+ * `addIdentities` finds that they need more.
  */
 export class OwnPublications {
   /** The publication names. The first publishes all changes, and the second only inserts and truncates. */

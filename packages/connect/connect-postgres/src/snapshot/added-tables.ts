@@ -11,6 +11,7 @@ import { StaleTableName } from '../tables/table-ddl.ts'
 import { wantsRows } from '../tables/table-filter.ts'
 import { listPartitions } from '../tables/current-tables.ts'
 import { ForeignKeys } from '../tables/foreign-keys.ts'
+import { addIdentities } from '../tables/identity-autoset.ts'
 import { type PublishedTable, publishedTables, fromClause } from '../tables/published-tables.ts'
 import { tableKey, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
 import { Snapshot } from './snapshot.ts'
@@ -157,8 +158,9 @@ export class AddedTables {
   }
 
   private async find(): Promise<void> {
-    const { sql, log } = this.deps
+    const { context, publications, sql, log } = this.deps
     const begin = performance.now()
+    if (publications.own !== null) await addIdentities(sql, context, publications.own.names[1])
     const findings = await this.search.find()
     const hasChanges = findings !== null && this.search.hasChanges(findings)
     const pauseMs = Math.min(PAUSE_PER_SEARCH * (performance.now() - begin), MAX_PAUSE_MS)

@@ -1,8 +1,13 @@
 import { type Pattern, compilePattern } from '@millrace/cdc'
+import type { SourceContext } from '@millrace/connect'
 import { type Client, escapeIdentifier } from 'pg'
 import type { PostgresConfig } from '../config.ts'
+import { queryWithTimeout } from '../server/connection.ts'
+import { IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
 import { qualifiedName } from './published-tables.ts'
-import { commitTableDdl, type TableRef } from './table-ddl.ts'
+import { HAS_IDENTITY } from './replica-identity.ts'
+import { commitTableDdl, runTableDdl, type TableRef } from './table-ddl.ts'
+import { wantsRows } from './table-filter.ts'
 
 const IDENTITIES: Readonly<Record<string, string>> = { DEFAULT: 'd', FULL: 'f', NOTHING: 'n', INDEX: 'i' }
 
@@ -40,5 +45,34 @@ export async function setIdentities(
     if (rule === undefined || IDENTITIES[rule.identity.split(' ')[0] as string] === table.identity) continue
     const identity = rule.identity.replace(/^INDEX/, 'USING INDEX')
     await commitTableDdl(sql, [table], `ALTER TABLE ${qualifiedName(table)} REPLICA IDENTITY ${identity}`)
+  }
+}
+
+/** Selects the tables of the publication `$1` that had updates or deletes, and whose identity nobody has chosen. */
+const CHANGED = `
+  SELECT c.oid AS id, ARRAY[nspname, relname]::text[] AS path
+  FROM pg_publication p JOIN pg_publication_rel ON prpubid = p.oid JOIN pg_class c ON c.oid = prrelid
+  JOIN pg_namespace n ON n.oid = relnamespace
+  WHERE pubname = $1 AND relkind = 'r' AND relreplident = 'd' AND NOT ${HAS_IDENTITY('c')}
+    AND pg_has_role(relowner, 'USAGE') AND pg_stat_get_tuples_updated(c.oid) + pg_stat_get_tuples_deleted(c.oid) > 0`
+
+/**
+ * Gives REPLICA IDENTITY FULL to the tables whose updates or deletes are lost, because `publication` publishes only
+ * inserts. The next search moves such a table to the other publication, and reads it again.
+ */
+export async function addIdentities(
+  sql: Client,
+  { config, log }: Pick<SourceContext<PostgresConfig>, 'config' | 'log'>,
+  publication: string,
+): Promise<void> {
+  if (config['skipped.operations']?.some((skipped) => /^[udt]$/.test(skipped)) === true || !wantsRows(config)) return
+  const { rows } = await sql.query<TableRef>(queryWithTimeout(CHANGED, [publication]))
+  const isExcluded = compilePattern(config['reread.exclude.list'])
+  for (const table of rows.filter(({ path }) => !isExcluded(path.join('.')))) {
+    // Without NOWAIT, each attempt would stall the table's readers, for as long as a backup holds it.
+    const name = `ONLY ${qualifiedName(table)}`
+    const statement = `${IDLE_TIMEOUT}; LOCK TABLE ${name} NOWAIT; ALTER TABLE ${name} REPLICA IDENTITY FULL`
+    if ((await unlessLocked(sql, () => runTableDdl(sql, [table], queryWithTimeout(statement)))) !== null)
+      log.info({ table: table.path.join('.') }, 'a table without a primary key was given REPLICA IDENTITY FULL')
   }
 }
