@@ -1,4 +1,4 @@
-import { lossReporter, type Properties } from '@millrace/connect'
+import { lossReporter, type Properties, type SinkRecord } from '@millrace/connect'
 import { type Column, RefusedError, type SqlValue, type TableName } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import { type Change, NO_ROW } from './change-writer.ts'
@@ -72,7 +72,7 @@ export class Target {
       throw new NeedsChange(`The table ${plainName(table)} does not exist.`, { kind: 'create', table, layout })
     }
     if (layout === null) return { record, table, operation: 'truncate', row: NO_ROW, oldKeys: [], hasMoved: false }
-    const { fields, columns } = this.bindings.get(layout) ?? this.bind(this.columns, layout)
+    const { fields, columns } = this.bindings.get(layout) ?? this.bind(this.columns, layout, record)
     const values = fields.map((bound) => this.convertValue(bound, bound.field.of(record, event.row)))
     const row = { columns, values, keyLength: layout.keyLength }
     if (layout.isDeletion) return { record, table, operation: 'delete', row, oldKeys: NONE, hasMoved: false }
@@ -95,12 +95,13 @@ export class Target {
     }
   }
 
-  private bind(columns: readonly Column[], layout: Layout): Binding {
+  private bind(columns: readonly Column[], layout: Layout, record: SinkRecord): Binding {
     const { table, settings } = this
     const missing = layout.fields.filter(({ name }) => findColumn(columns, name) === null)
     if (missing.length > 0) {
       const lack = `The table ${plainName(table)} has no column ${missing.map(({ name }) => name).join(', ')}.`
-      if (settings.evolves) throw new NeedsChange(lack, { kind: 'add', table, fields: missing, isCopy: layout.isChangeEvent })
+      const fields = layout.isChangeEvent && isRepaired(record) ? missing.map(withoutOptionalDefault) : missing
+      if (settings.evolves) throw new NeedsChange(lack, { kind: 'add', table, fields, isCopy: layout.isChangeEvent })
       throw new RefusedError(
         `${lack} Add it, set auto.evolve=true, or choose the fields to store with fields.whitelist.`,
       )
@@ -178,3 +179,15 @@ export class Target {
 }
 
 const NONE: readonly Row[] = []
+
+/** Whether the record's source writes the existing rows again if a new column has given them a value. */
+function isRepaired({ headers }: SinkRecord): boolean {
+  return headers.some(({ key }) => key === '__connect.writer')
+}
+
+/** The source may have set the default after it added the column, so that the existing rows have null. */
+function withoutOptionalDefault(field: LayoutField): LayoutField {
+  if (field.schema?.optional !== true) return field
+  const { default: _, ...schema } = field.schema
+  return { ...field, schema }
+}
