@@ -1,4 +1,4 @@
-import type { ConfigKeys, ConfigOf } from '@millrace/connect'
+import type { ConfigKeys, ConfigOf, SourceRecord } from '@millrace/connect'
 
 /** The prefix of the setting that overrides one table's snapshot query. The table name follows it. */
 export const SELECT_OVERRIDES = 'snapshot.select.statement.overrides.'
@@ -210,6 +210,12 @@ export type EventConfig = ConfigOf<typeof EVENT_KEYS>
 /** Whether the topics of all tables get truncate events. By default, only those of tables without a key do. */
 export function writesTruncates(config: EventConfig): boolean {
   return config['skipped.operations']?.includes('t') === false
+}
+
+/** Whether a record is a change event whose key stands for one row, and gets a tombstone when that row is deleted. */
+export function isChangelog({ value }: SourceRecord, config: EventConfig): boolean {
+  const hasDefaults = config['skipped.operations'] === null && config['message.key.columns'] === null
+  return hasDefaults && config['tombstones.on.delete'] && value.schema?.name?.endsWith('Envelope') === true
 }
 
 /** Parses `database.initial.statements`: semicolons separate the statements, and two semicolons are a literal one. */

@@ -5,6 +5,7 @@ import {
   hasEventKey,
   compilePattern,
   hidingRules,
+  isChangelog,
   offsetsAfterReset,
   TableStates,
 } from '@millrace/cdc'
@@ -45,6 +46,7 @@ function connector(name: ConnectorName, aliases: readonly string[]): SourceConne
       if (table === undefined && !TableStates.isState(sourcePartition) && !storesLists(sourcePartition))
         parsePosition(sourceOffset)
     },
+    isChangelog,
     offsetsAfterReset,
     validate,
     verifier: (context) => MySqlVerifier.open(name, context),

@@ -1,5 +1,5 @@
 import { VERSION } from '@millrace/base'
-import { eventProblems, hasEventKey, compilePattern, offsetsAfterReset, TableStates } from '@millrace/cdc'
+import { eventProblems, hasEventKey, compilePattern, isChangelog, offsetsAfterReset, TableStates } from '@millrace/cdc'
 import { type ConfigProblem, type SourceConnector, valueProblems } from '@millrace/connect'
 import { CONFIG, type PostgresConfig } from './config.ts'
 import { parsePosition } from './replication/position.ts'
@@ -27,6 +27,7 @@ export const postgres: SourceConnector<typeof CONFIG> = {
       throw new Error('A partition of this connector is { "server": TOPIC_PREFIX }.')
     if (!TableStates.isState(sourcePartition)) parsePosition(sourceOffset)
   },
+  isChangelog,
   offsetsAfterReset,
   verifier: (context) => PostgresVerifier.open(context),
   createTask: () => new PostgresTask(),

@@ -76,6 +76,11 @@ export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends C
    * false.
    */
   endsTransactions?(config: ConfigOf<Keys>): boolean
+  /**
+   * Whether the record belongs to a topic in which each key's last record is the present state of that key. The worker
+   * creates such a topic as a compacted one, unless the connector has transformations. Default: false.
+   */
+  isChangelog?(record: SourceRecord, config: ConfigOf<Keys>): boolean
   /** Checks a position that a user sets through the REST API. Throws if the connector could not start there. */
   checkPosition?(position: SourcePosition): void
   /**

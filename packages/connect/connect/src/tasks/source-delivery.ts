@@ -1,7 +1,7 @@
 import { assert } from '@millrace/base'
 import { KafkaError, type Producer, type ProducerRecord, SendAllError } from '@millrace/client'
 import { pause } from '../pause.ts'
-import type { SourcePosition, SourceRemoval } from '../record.ts'
+import type { SourcePosition, SourceRecord, SourceRemoval } from '../record.ts'
 import { mapKey } from '../settings/map-key.ts'
 import type { OffsetStore } from '../state/offset-store.ts'
 import type { ErrorHandling } from './error-handling.ts'
@@ -25,8 +25,8 @@ export interface DeliveryDeps {
   readonly signal: AbortSignal
   /** Returns false if another worker may own the task, for example after a process pause. */
   readonly mayWrite: () => boolean
-  /** Prepares a topic before its first record. */
-  readonly topic: (name: string) => Promise<void> | undefined
+  /** Prepares the topic of a converted record, if it is not ready for it. */
+  readonly topic: (record: ProducerRecord, source: SourceRecord) => Promise<void> | undefined
   /** Called with the number of records that were written to their topics. */
   readonly written: (records: number) => void
   /** Notifies the task that its records are committed. */
@@ -229,7 +229,7 @@ export async function* convertInBatches(
     try {
       const made = isRecord(item) ? conversion.convert(item) : null
       const record = made instanceof Promise ? await made : made
-      const preparing = record === null ? undefined : topic(record.topic)
+      const preparing = record === null ? undefined : topic(record, item as SourceRecord)
       if (record !== null && (preparing === undefined || (await isPrepared(preparing, record, errors)))) {
         part.records.push(record)
         part.bytes += estimateSize(record)

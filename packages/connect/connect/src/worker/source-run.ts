@@ -76,7 +76,7 @@ export class SourceRun<Keys extends ConfigKeys> {
       // transaction that it left open.
       if (isExact) await producer.transaction(() => undefined)
       await offsets.readToEnd()
-      const deps = { ...this.deliveryDeps(task), producer, offsetProducer }
+      const deps = { ...this.deliveryDeps(connector, task), producer, offsetProducer }
       const { 'transaction.boundary': boundary, 'transaction.boundary.interval.ms': intervalMs } = this.settings
       const wantedMs = intervalMs ?? config['offset.flush.interval.ms']
       // Commit well within the transaction timeout, after which the cluster would abort the transaction.
@@ -178,7 +178,7 @@ export class SourceRun<Keys extends ConfigKeys> {
     return new Map(others.flatMap((name) => [...statuses.topicsOf(name)].map((topic) => [topic, name] as const)))
   }
 
-  private deliveryDeps(task: SourceTask<ConfigOf<Keys>>): Omit<DeliveryDeps, 'producer' | 'offsetProducer'> {
+  private deliveryDeps(plugin: SourceConnector<Keys>, task: SourceTask<ConfigOf<Keys>>): Omit<DeliveryDeps, 'producer' | 'offsetProducer'> {
     const { connector, stopController, counts, usedTopic, mayWrite } = this.deps
     const { signal } = stopController
     const { config, clients, offsets, budget } = this.resources
@@ -188,6 +188,7 @@ export class SourceRun<Keys extends ConfigKeys> {
       client: clients.admin,
       isOn: config['topic.creation.enable'],
       used: usedTopic,
+      isChangelog: (record) => plugin.isChangelog?.(record, this.context.config) === true,
     })
     return {
       connector,
@@ -197,7 +198,7 @@ export class SourceRun<Keys extends ConfigKeys> {
       conversion: new SourceConversion(conversion, this.writer && [this.writer]),
       signal,
       mayWrite,
-      topic: (name) => creation.prepare(name),
+      topic: (record, source) => creation.prepare(record, source),
       written: (records) => void (counts.records += records),
       committed: (positions) =>
         withGracePeriod(() => task.committed?.(positions), {
