@@ -2,7 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Properties, SourcePosition } from '../../../../packages/connect/connect/src/index.ts'
 import { Connector } from './connector.ts'
-import { type Database, type Dialect, insert, isPlain, type Session, type Step, topicNames } from './dialect.ts'
+import type { Copy } from './copy.ts'
+import { type Database, type Dialect, insert, isPlain, type Replica, type Session, type Step, topicNames } from './dialect.ts'
 import { MARKERS, type Model, PARTITION_SUFFIX, SIGNALS, type Table } from './model.ts'
 import { Fault, Oracle } from './oracle.ts'
 import { drawSettings } from './settings.ts'
@@ -19,6 +20,7 @@ export interface AdministratorDeps {
   readonly dialect: Dialect
   readonly model: Model
   readonly database: Database
+  readonly copy: Copy
   readonly patienceMs: number
   readonly note: (line: string) => void
   readonly count: (what: string) => void
@@ -41,12 +43,12 @@ export class Administrator implements Session {
   private tablesAtStart = ''
   private isLogLost = false
 
-  constructor({ dialect, model, database, patienceMs, note, count }: AdministratorDeps) {
+  constructor({ dialect, model, database, copy, patienceMs, note, count }: AdministratorDeps) {
     this.model = model
     this.database = database
     this.note = note
     this.count = count
-    this.topics = new Topics(model, database.schema)
+    this.topics = new Topics(model, database, copy)
     this.connector = new Connector(database, this.topics, note)
     const { topics, connector } = this
     this.oracle = new Oracle({ model, database, topics, connector, quietMs: dialect.quietMs, patienceMs })
@@ -69,8 +71,6 @@ export class Administrator implements Session {
       ...database.settings,
       ...this.drawnSettings,
       'topic.prefix': PREFIX,
-      'decimal.handling.mode': 'string',
-      'signal.data.collection': `${database.schema}.${SIGNALS}`,
       [`table.${listKind}.list`]: `${database.schema}[.](${names.join('|')})(${PARTITION_SUFFIX})?`,
     }
   }
@@ -86,7 +86,7 @@ export class Administrator implements Session {
     const { model, database } = this
     if (database.hasTransactionalDdl && model.oneIn(2)) {
       const text = statements.join('; ')
-      for (const [, name = ''] of text.matchAll(/UPDATE (\w+) SET/g)) model.trace('backfill', name)
+      for (const [, name = ''] of text.matchAll(/UPDATE (\S+) SET/g)) model.trace('backfill', name)
       return this.run(text)
     }
     for (const [at, statement] of statements.entries()) {
@@ -146,6 +146,7 @@ export class Administrator implements Session {
         await this.disturb()
         await this.takeStep()
       }
+      if (round === 1 && this.database.replica !== null) await this.failOver(this.database.replica)
       await this.check()
     }
   }
@@ -186,6 +187,30 @@ export class Administrator implements Session {
       this.count(`step: ${each.name}`)
       await each.run(table, this)
     }
+  }
+
+  /** Replaces the server. A lagging replica lacks changes that the connector may have delivered. */
+  private async failOver(replica: Replica): Promise<void> {
+    const { model, connector } = this
+    const [isLagging, table] = [model.oneIn(2), model.pick(model.tables) as Table]
+    if (isLagging) {
+      this.interruptFirstReads()
+      await replica.catchUp()
+      await TRAFFIC.run(table, this)
+      if (connector.isRunning) await this.oracle.catchUp()
+    }
+    await this.end(model.oneIn(2) && !connector.isCommitLate ? 'stop' : 'kill')
+    if (!isLagging) await replica.catchUp()
+    this.announce(`fail over to a ${isLagging ? 'lagging' : 'current'} replica`)
+    if (!(await replica.promote()) || isLagging) this.noteLostLog()
+    await TRAFFIC.run(table, this)
+  }
+
+  private noteLostLog(): void {
+    // Without an offset, the connector cannot tell this from its first start.
+    if (this.connector.offsets.length === 0) this.topics.clear()
+    this.model.harm(...this.model.capturedNames.map((name) => ({ name })))
+    this.isLogLost = true
   }
 
   private async wait(): Promise<void> {
@@ -267,7 +292,7 @@ export class Administrator implements Session {
   }
 
   private connectorSteps(): readonly Step[] {
-    const { model, connector } = this
+    const { model } = this
     const steps: readonly Omit<Step, 'isHarmful'>[] = [
       { name: 'reset the offsets', run: () => this.resetOffsets() },
       {
@@ -288,15 +313,12 @@ export class Administrator implements Session {
         name: 'lose the log',
         run: async (table) => {
           await this.end('stop')
-          // Without an offset, the connector cannot tell this from its first start.
-          if (connector.offsets.length === 0) this.topics.clear()
           await TRAFFIC.run(table, this)
           await this.database.loseLog()
-          model.harm(...model.capturedNames.map((name) => ({ name })))
-          this.isLogLost = true
+          this.noteLostLog()
         },
       },
-      { name: 'request a snapshot', fits: ({ name }) => this.settled.has(name), run: ({ name }) => this.signal(name) },
+      { name: 'request a snapshot', fits: ({ name }) => !model.hasDefaults && this.settled.has(name), run: ({ name }) => this.signal(name) },
     ]
     return steps.map((step) => ({ ...step, isHarmful: true }))
   }
@@ -326,7 +348,7 @@ export class Administrator implements Session {
   private async recover(failure: string): Promise<void> {
     const isForbidden = 'snapshot.mode' in this.drawnSettings
     if (!this.isLogLost || !isForbidden || !failure.includes('when_needed')) throw new Fault('failed task', failure)
-    this.count('comparison: excused by snapshot.mode')
+    this.count('stop: the source, because its log is lost and snapshot.mode forbids a new snapshot')
     await this.end('stop')
     this.announce('remove snapshot.mode')
     delete this.drawnSettings['snapshot.mode']

@@ -1,3 +1,4 @@
+import type { TestServer } from '@millrace/test-servers'
 import type {
   Properties,
   SourcePosition,
@@ -5,6 +6,7 @@ import type {
   SourceRunOptions,
 } from '../../../../packages/connect/connect/src/index.ts'
 import type { InstalledName } from '../../../src/harness/every-column/installed-server.ts'
+import type { Started } from '../../../src/harness/every-column/servers.ts'
 import type { Column, Model, Table } from './model.ts'
 
 export type Row = Readonly<Record<string, unknown>>
@@ -59,6 +61,14 @@ export interface Step {
   run(table: Table, session: Session): Promise<void>
 }
 
+/** The server that takes over in a failover. */
+export interface Replica {
+  /** Gives the replica all transactions so far, and no later ones. */
+  catchUp(): Promise<void>
+  /** Kills the primary, and moves the sessions to the replica. Returns whether that has the connector's log. */
+  promote(): Promise<boolean>
+}
+
 /** The database of one seed, and the SQL that differs between servers. */
 export interface Database extends AsyncDisposable {
   /** The first part of a qualified table name. */
@@ -74,6 +84,10 @@ export interface Database extends AsyncDisposable {
   readonly needsRestartForNewTables: boolean
   /** Whether the connector can tell that a table was still empty when it was altered. */
   readonly knowsEmptyTables: boolean
+  /** Whether records have the values of generated columns. */
+  readonly logsGeneratedColumns: boolean
+  /** Null if the seed has no failover. */
+  readonly replica: Replica | null
   query(statement: string): Promise<readonly Row[]>
   /** Runs a statement on a second connection, in a transaction that lasts until the result is disposed. */
   begin(statement: string): Promise<AsyncDisposable>
@@ -104,7 +118,12 @@ export interface Dialect {
   readonly steps: readonly Step[]
   /** Returns the server on which a seed runs, or undefined for that of `@millrace/test-servers`. */
   versionOf?(seed: number): InstalledName | undefined
-  createDatabase(server: Readonly<Record<string, string>>, name: string, model: Model): Promise<Database>
+  createDatabase(server: SeedServer, name: string, model: Model): Promise<Database>
+}
+
+export interface SeedServer extends Pick<Started, 'settings'> {
+  /** The same server, if the seed has it to itself, and so may fail over. */
+  readonly own: TestServer | null
 }
 
 /** Returns the tables and partitions that have a topic. */

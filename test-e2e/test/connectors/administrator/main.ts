@@ -55,7 +55,12 @@ function onOutcome(outcome: Outcome): void {
 const seeds = isReplay ? given.values() : freshSeeds()
 const counts = await runSeeds({ database, seeds, patienceMs: patience * 1000, onOutcome })
 print('')
-for (const what of [...counts.keys()].toSorted().toReversed()) print(`${String(counts.get(what)).padStart(7)}  ${what}`)
+const { stops = [], others = [] } = Object.groupBy([...counts].toSorted(([one], [other]) => other.localeCompare(one)), ([what]) =>
+  what.startsWith('stop: ') ? 'stops' : 'others',
+)
+const format = ([what, count]: readonly [string, number]): string => `${String(count).padStart(7)}  ${what}`
+print(others.map(format).join('\n'))
+print(`\nStops that the manual lists, by cause:\n${stops.map(format).join('\n') || '   none'}`)
 const failed = outcomes.filter(({ fault }) => fault !== null)
 print(`\n${database}: ${outcomes.length - failed.length} of ${outcomes.length} seeds passed.`)
 for (const [kind, group] of Map.groupBy(failed, ({ fault }) => fault?.kind))

@@ -7,6 +7,8 @@ export const SIGNALS = 'signals'
 export const PARTITION_IDS = 100
 
 const TABLE_NAMES = ['orders', 'users', 'events', 'plans', 'invoices', 'carts', 'visits', 'refunds']
+/** The topic names of these tables differ only in characters that a topic name cannot contain. */
+const ODD_NAMES = ['会員', '商品']
 
 export interface Column {
   name: string
@@ -20,6 +22,8 @@ export interface Table {
   columns: Column[]
   /** The numbers of the partitions in ascending order. Empty if the table is not partitioned. */
   readonly partitions: number[]
+  /** Whether `id` may have a second unique index. */
+  hasWideKey?: true
 }
 
 export const PARTITION_SUFFIX = '_p[0-9]+'
@@ -37,16 +41,24 @@ export class Model {
   readonly excluded = new Set<string>()
   /** The partitions that never had rows outside of their table. They have no topic, so no status may name them. */
   readonly plainPartitions = new Set<string>()
-  /** The previous name of each renamed column, under which older records have its value. */
-  readonly formerNames = new Map<string, string>()
+  /** Whether the connector has no settings besides its connection and its tables. */
+  readonly hasDefaults: boolean
+  readonly hasOddNames: boolean
   /** A permission never expires, because a connector may take any time to notice a change. */
   private readonly allowed = { repair: new Set<string>(), reread: new Set<string>() }
   private readonly traces = { backfill: new Set<string>(), rebuild: new Set<string>() }
-  private readonly unusedNames = [...TABLE_NAMES]
+  private readonly names: readonly string[]
+  private readonly unusedNames: string[]
   private counter = 0
 
   constructor(draw: Draw) {
     this.draw = draw
+    this.hasDefaults = this.oneIn(2)
+    this.hasOddNames = this.oneIn(3)
+    this.names = this.hasOddNames ? [...ODD_NAMES, ...TABLE_NAMES.slice(ODD_NAMES.length)] : TABLE_NAMES
+    this.unusedNames = [...this.names]
+    // A connector that finds two such tables at its start cannot know whether they have shared a topic.
+    if (this.hasOddNames) for (const name of ODD_NAMES) this.allow('repair', name)
   }
 
   /** Whether the connector's lists match a table or partition. */
@@ -56,7 +68,7 @@ export class Model {
 
   /** The names that the connector captures, including those that no table has yet. */
   get capturedNames(): readonly string[] {
-    return [MARKERS, SIGNALS, ...TABLE_NAMES.filter((name) => !this.excluded.has(name))]
+    return [MARKERS, SIGNALS, ...this.names.filter((name) => !this.excluded.has(name))]
   }
 
   /** Returns a number that no value or name has had. */
@@ -83,7 +95,7 @@ export class Model {
   }
 
   newColumn(kind: Column['kind'] = this.pick(['number', 'text'])): Column {
-    return { name: `${kind}_${this.next()}`, kind }
+    return { name: `${kind}${this.hasOddNames ? '$größe' : ''}_${this.next()}`, kind }
   }
 
   newValue({ kind }: Column): string {

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise'
 import { mariadb, mysql } from '../../../../packages/connect/connect-mysql/src/index.ts'
 import { runSource } from '../../../../packages/connect/connect/src/index.ts'
+import { connectionSettings } from '../../../src/harness/databases/connection.ts'
 import {
   addPartition,
   columnList,
@@ -15,11 +16,13 @@ import {
   isPartitioned,
   isPlain,
   type Row,
+  type SeedServer,
   type Session,
   type Step,
   upsert,
 } from './dialect.ts'
 import { type Model, PARTITION_IDS, type Table } from './model.ts'
+import { MySqlReplica } from './mysql-replica.ts'
 import { createTable, stepsOf, TRAFFIC } from './steps.ts'
 
 type Flavour = 'mysql' | 'mariadb'
@@ -42,7 +45,7 @@ async function changeOnline(table: Table, session: Session): Promise<void> {
   const replace = `REPLACE INTO ${copy} (${columns})`
   const triggers = ['INSERT', 'UPDATE'].map(
     (event) =>
-      `CREATE TRIGGER pt_osc_${model.next()} AFTER ${event} ON ${name} FOR EACH ROW ${replace} VALUES (${columns.replaceAll(/\w+/g, 'NEW.$&')})`,
+      `CREATE TRIGGER pt_osc_${model.next()} AFTER ${event} ON ${name} FOR EACH ROW ${replace} VALUES (${columns.replaceAll(/[^, ]+/g, 'NEW.$&')})`,
   )
   model.harm(table)
   await session.migrate(
@@ -158,6 +161,17 @@ function stepsFor(flavour: Flavour): readonly Step[] {
         },
       },
       { name: 'let a foreign key cascade', fits: isPlain, run: cascade },
+      {
+        name: 'add a vector column before the text columns',
+        fits: (table, { database }) => flavour === 'mysql' && (database.version ?? 0) >= 9 && isPlain(table),
+        async run(table, { model, migrate }) {
+          const column = `vector_${model.next()}`
+          await migrate(
+            `ALTER TABLE ${table.name} ADD COLUMN ${column} VECTOR(2) AFTER id`,
+            `UPDATE ${table.name} SET ${column} = STRING_TO_VECTOR('[1.5, ${model.next()}]') WHERE id % 2 = 0`,
+          )
+        },
+      },
       { name: 'change a table online', run: changeOnline },
       {
         name: 'reset only the position',
@@ -245,26 +259,35 @@ async function purgeLogs(query: Database['query']): Promise<void> {
 }
 
 export function mysqlDialect(flavour: Flavour): Dialect {
-  async function createDatabase(server: Server, name: string, model: Model): Promise<Database> {
-    const { HOST = '', PORT = '', USER = '', PASSWORD = '' } = server
-    const sql = await connect(server)
+  async function createDatabase({ settings, own }: SeedServer, name: string, model: Model): Promise<Database> {
+    const standby = own && (await MySqlReplica.start(flavour, own))
+    let server = settings
+    let sql = await connect(server)
     const query = async (statement: string): Promise<readonly Row[]> => (await sql.query<RowDataPacket[]>(statement))[0]
-    await query(`CREATE DATABASE ${name} CHARACTER SET utf8mb4`)
-    await query(`USE ${name}`)
     const metadata = model.pick(['FULL', flavour === 'mysql' ? 'MINIMAL' : 'NO_LOG'])
-    await query(`SET GLOBAL binlog_row_metadata = ${metadata}`)
     const sqlMode = model.pick(['DEFAULT', 'DEFAULT', "''"])
-    await query(`SET sql_mode = ${sqlMode}`)
+    const setUp = [`USE ${name}`, `SET GLOBAL binlog_row_metadata = ${metadata}`, `SET sql_mode = ${sqlMode}`]
+    for (const statement of [`CREATE DATABASE ${name} CHARACTER SET utf8mb4`, ...setUp]) await query(statement)
+    const version = String((await query('SELECT VERSION() AS version'))[0]?.['version'])
+    const locking = model.hasDefaults ? null : model.pick(['minimal', 'extended', 'none'])
     return {
       schema: name,
-      description: `binlog_row_metadata=${metadata} sql_mode=${sqlMode}`,
-      settings: {
-        'database.hostname': HOST,
-        'database.port': PORT,
-        'database.user': USER,
-        'database.password': PASSWORD,
-        'database.include.list': name,
-        'snapshot.locking.mode': model.pick(['minimal', 'minimal', 'extended', 'none']),
+      version: Number.parseInt(version),
+      description: `version ${version} binlog_row_metadata=${metadata} sql_mode=${sqlMode}`,
+      get settings() {
+        const mode = locking !== null && { 'snapshot.locking.mode': locking }
+        return { ...connectionSettings({ settings: server }), 'database.include.list': name, ...mode }
+      },
+      logsGeneratedColumns: true,
+      replica: standby && {
+        catchUp: () => standby.catchUp(),
+        async promote() {
+          await own?.kill()
+          server = standby.server.settings
+          sql = await connect(server)
+          for (const statement of ['RESET REPLICA ALL', ...setUp]) await query(statement)
+          return true
+        },
       },
       hasTransactionalDdl: false,
       needsRestartForNewTables: false,
@@ -287,14 +310,19 @@ export function mysqlDialect(flavour: Flavour): Dialect {
       dropKey: async () => 'DROP PRIMARY KEY',
       onConflict: (assignments) => `ON DUPLICATE KEY UPDATE ${assignments}`,
       disconnect: () => disconnect(query),
-      loseLog: () => purgeLogs(query),
+      async loseLog() {
+        if (standby !== null && server === settings) await standby.catchUp()
+        await purgeLogs(query)
+      },
       async [Symbol.asyncDispose]() {
         await query('ROLLBACK')
         await query(`DROP DATABASE ${name}`)
         await sql.end()
+        await standby?.[Symbol.asyncDispose]()
       },
     }
   }
+  const versionOf: Dialect['versionOf'] = (seed) => (flavour === 'mysql' && seed % 4 === 0 ? 'mysql-server=8' : undefined)
   // The databases of a server share its binlog, so a seed that purges it must be alone.
-  return { concurrency: 1, quietMs: 800, steps: stepsFor(flavour), createDatabase }
+  return { concurrency: 1, quietMs: 800, steps: stepsFor(flavour), versionOf, createDatabase }
 }

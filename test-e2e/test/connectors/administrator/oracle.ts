@@ -47,8 +47,9 @@ export class Oracle implements Waits {
   }
 
   /**
-   * Waits until the connector has caught up and come to rest, and compares each captured table with its topic. Throws a
-   * `Fault` that outlasts the patience. If the task fails, this returns at once and leaves the judgment to the caller.
+   * Waits until the connector has caught up and come to rest, and compares each captured table with its topic and its
+   * JDBC copy. Throws a `Fault` that outlasts the patience. If the task fails, this returns at once and leaves the
+   * judgment to the caller.
    */
   async compare(): Promise<readonly Comparison[]> {
     const { database, topics, connector, quietMs, patienceMs } = this.deps
@@ -67,6 +68,10 @@ export class Oracle implements Waits {
       const fault = this.findFault(comparisons) ?? (await this.findLeftover())
       if (performance.now() - last.sinceMs < (fault === null ? quietMs : patienceMs)) continue
       if (fault !== null) throw fault
+      for (const [name, rows] of tables) {
+        const difference = await topics.jdbcDifference(name, rows)
+        if (difference !== null) throw this.fault('wrong copy', name, difference)
+      }
       return comparisons
     }
     throw new Fault('no rest', 'the records or the status keep changing, although the database does not')
@@ -78,7 +83,7 @@ export class Oracle implements Waits {
 
   private isNamed(name: string): boolean {
     const { database, connector } = this.deps
-    return new RegExp(`\\b${database.schema}\\.${name}\\b`).test(connector.failure ?? connector.status)
+    return new RegExp(`\\b${database.schema}\\.${name}(?!\\w)`).test(connector.failure ?? connector.status)
   }
 
   private findFault(comparisons: readonly Comparison[]): Fault | null {

@@ -109,8 +109,8 @@ export const OUTAGES = [
   }),
   outage({
     name: 'ends with an offset reset',
-    // Only the offsets tell which tables the topics have rows of.
-    fits: (_, { model, readsNoRows }) => !readsNoRows && model.excluded.size === 0,
+    // Only the offsets tell which tables the topics have rows of, and which topic an odd name has.
+    fits: (_, { model, readsNoRows }) => !readsNoRows && model.excluded.size === 0 && !model.hasOddNames,
     kinds: () => ['files', 'entries', 'columns'],
     end: (session) => session.editOffsets(() => []),
   }),

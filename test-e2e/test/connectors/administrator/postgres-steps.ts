@@ -153,6 +153,23 @@ export const STEPS = stepsOf(
   ],
   [
     {
+      name: 'pass keys from row to row under a deferrable primary key',
+      fits: (table) => isPlain(table) && table.hasWideKey !== true,
+      async run(table, session) {
+        const { model, database } = session
+        const alter = async (options: string): Promise<string> =>
+          `ALTER TABLE ${table.name} ${await database.dropKey(table.name)}, ADD CONSTRAINT key_${model.next()} PRIMARY KEY (id) ${options}`
+        model.harm(table)
+        await session.run(
+          `${await alter('DEFERRABLE')}, REPLICA IDENTITY FULL`,
+          `UPDATE ${table.name} SET id = ${model.pick(['7 - id', 'id % 6 + 1'])} WHERE id <= 6`,
+        )
+        // The upserts of other steps need an immediate key.
+        await session.check()
+        await session.run(await alter(''))
+      },
+    },
+    {
       name: 'convert a column',
       async run(table, { model, migrate }) {
         const column = columnOf(model, table, 'number')
@@ -237,7 +254,7 @@ export const STEPS = stepsOf(
     },
     {
       name: 'stop an incremental snapshot that fails on a row',
-      fits: (_, { settings }) => settings['snapshot.mode'] !== 'always',
+      fits: (_, { model, settings }) => !model.hasDefaults && settings['snapshot.mode'] !== 'always',
       async run(table, session) {
         const alter = `ALTER TABLE ${table.name}`
         await session.check()

@@ -1,9 +1,13 @@
+import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import type { TestServer } from '@millrace/test-servers'
 import { Client, DatabaseError } from 'pg'
 import { postgres } from '../../../../packages/connect/connect-postgres/src/index.ts'
 import { unpackJson } from '../../../../packages/connect/connect-postgres/src/tables/topic-tables.ts'
 import { runSource, type SourcePosition } from '../../../../packages/connect/connect/src/index.ts'
-import { type Database, definition, type Dialect, isPlain, type Row } from './dialect.ts'
+import { type Database, definition, type Dialect, isPlain, type Replica, type Row, type SeedServer } from './dialect.ts'
 import { type Model, partitionName } from './model.ts'
 import { OUTAGES } from './postgres-outages.ts'
 import { RESTARTS } from './postgres-restarts.ts'
@@ -53,27 +57,60 @@ function leastPrivileges(name: string, { isOwner, password }: { isOwner: boolean
   return `CREATE ROLE ${name} LOGIN REPLICATION PASSWORD '${password}'; ${rights}`
 }
 
-async function createDatabase(server: Readonly<Record<string, string>>, name: string, model: Model): Promise<Database> {
+interface StandbyDeps {
+  readonly server: TestServer
+  /** The server's data directory. */
+  readonly data: string
+  /** Whether the standby has the primary's slots, as with `slot.failover`. */
+  readonly hasSlots: boolean
+  /** Opens the sessions again, and returns one. */
+  readonly reconnect: () => Promise<Client>
+}
+
+/** Returns a standby that is a copy of the server's files. It takes over on the same port, and begins a new timeline. */
+function standbyOf({ server, data, hasSlots, reconnect }: StandbyDeps): Replica {
+  const shell = (script: string): Promise<unknown> => promisify(execFile)('sh', ['-ec', script, data])
+  return {
+    async catchUp() {
+      await server.kill()
+      await shell('cp -a "$0" "$0.standby"')
+      await server.start()
+      await reconnect()
+    },
+    async promote() {
+      await server.kill()
+      await shell(`rm -r "$0"; mv "$0.standby" "$0"; : >"$0/standby.signal"; ${hasSlots ? '' : 'rm -rf "$0"/pg_replslot/*'}`)
+      await server.start()
+      await (await reconnect()).query('SELECT pg_promote()')
+      return hasSlots
+    },
+  }
+}
+
+async function createDatabase({ settings: server, own }: SeedServer, name: string, model: Model): Promise<Database> {
   const { HOST = '', PORT = '', USER = '', PASSWORD = '', DATABASE = '' } = server
   const url = `postgresql://${USER}:${PASSWORD}@${HOST}:${PORT}/${DATABASE}`
-  const admin = await connect(url)
+  let admin = await connect(url)
   const version = Number.parseInt(String((await admin.query<Row>('SHOW server_version')).rows[0]?.['server_version']))
   await admin.query(`CREATE DATABASE ${name}${version >= 15 ? ' STRATEGY FILE_COPY' : ''}`)
-  const sql = await connect(url, name)
+  let sql = await connect(url, name)
+  const reconnect = async (): Promise<Client> => {
+    admin = await connect(url)
+    sql = await connect(url, name)
+    return sql
+  }
+  // The files of a server in a container are out of reach.
+  const data = String((await admin.query<Row>('SHOW data_directory')).rows[0]?.['data_directory'])
+  const hasStandby = own !== null && existsSync(data)
+  const replica = hasStandby ? standbyOf({ server: own, data, hasSlots: model.oneIn(2), reconnect }) : null
   await sql.query(`CREATE SCHEMA ${STAGING}`)
   // Version 12 cannot publish a partitioned table, but only its partitions.
-  const mode = model.pick([
-    null,
-    null,
-    'all_tables',
-    'all_tables',
-    'filtered',
-    'filtered',
-    version > 12 ? 'disabled' : null,
-  ])
-  const viaRoot = !model.oneIn(3) && version > 12
+  const modes = [null, 'all_tables', 'all_tables', 'filtered', 'filtered', version > 12 ? 'disabled' : null] as const
+  const mode = model.hasDefaults ? null : model.pick(modes)
+  const viaRoot = !model.hasDefaults && !model.oneIn(4) && version > 12
+  const generated = version >= 18 ? ', publish_generated_columns = stored' : ''
   if (mode === 'disabled')
-    await sql.query(`CREATE PUBLICATION ${PUBLICATION} WITH (publish_via_partition_root = ${viaRoot})`)
+    await sql.query(`CREATE PUBLICATION ${PUBLICATION} WITH (publish_via_partition_root = ${viaRoot}${generated})`)
   const hasFullRows = model.oneIn(3)
   const isSuperuser = mode === 'all_tables' || model.oneIn(3)
   if (!isSuperuser) await sql.query(leastPrivileges(name, { isOwner: mode !== 'disabled', password: PASSWORD }))
@@ -96,12 +133,14 @@ async function createDatabase(server: Readonly<Record<string, string>>, name: st
       'database.password': PASSWORD,
       'database.dbname': name,
       'slot.name': name,
-      'publish.via.partition.root': String(viaRoot),
+      ...(viaRoot && { 'publish.via.partition.root': 'true' }),
       ...(mode !== null && { 'publication.autocreate.mode': mode }),
     },
     hasTransactionalDdl: true,
     needsRestartForNewTables: mode === 'filtered',
     knowsEmptyTables: true,
+    logsGeneratedColumns: version >= 18,
+    replica,
     query,
     async begin(statement) {
       const other = await connect(url, name)

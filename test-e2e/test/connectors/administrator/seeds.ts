@@ -3,7 +3,8 @@ import { drawOf } from '../../../../packages/connect/connect/test/draw.ts'
 import { CAN_INSTALL, type InstalledName, startInstalled } from '../../../src/harness/every-column/installed-server.ts'
 import type { Started } from '../../../src/harness/every-column/servers.ts'
 import { Administrator } from './administrator.ts'
-import type { Dialect } from './dialect.ts'
+import { Copy } from './copy.ts'
+import type { Dialect, SeedServer } from './dialect.ts'
 import { Model } from './model.ts'
 import { mysqlDialect } from './mysql.ts'
 import { Fault } from './oracle.ts'
@@ -15,6 +16,9 @@ export type DatabaseName = keyof typeof DIALECTS
 export const DATABASE_NAMES = Object.keys(DIALECTS) as readonly DatabaseName[]
 /** PostgreSQL's connector may pause for 30 s between two looks at the catalog. */
 export const PATIENCE_MS = 35_000
+
+/** One seed in so many has servers of its own, and a failover. */
+const FAILOVER_SEEDS = 4
 
 export interface Outcome {
   readonly seed: number
@@ -31,7 +35,7 @@ export interface Plan {
   readonly onOutcome: (outcome: Outcome) => void
 }
 
-/** Runs seeds on one new server of each version. Returns how often each kind of step and comparison occurred. */
+/** Runs seeds on one new server of each version. Returns how often each step, stop and comparison occurred. */
 export async function runSeeds(plan: Plan): Promise<ReadonlyMap<string, number>> {
   const dialect = DIALECTS[plan.database]
   const counts = new Map<string, number>()
@@ -48,8 +52,9 @@ export async function runSeeds(plan: Plan): Promise<ReadonlyMap<string, number>>
   }
   const work = async (): Promise<void> => {
     for (let next = plan.seeds.next(); next.done !== true; next = plan.seeds.next()) {
-      const { settings } = await serverOf(next.value)
-      plan.onOutcome(await runSeed(next.value, { ...plan, dialect, server: settings, count }))
+      await using own = next.value % FAILOVER_SEEDS === 1 ? await startServer(plan.database) : null
+      const { settings } = own ?? (await serverOf(next.value))
+      plan.onOutcome(await runSeed(next.value, { ...plan, dialect, server: { settings, own }, count }))
     }
   }
   await Promise.all(Array.from({ length: dialect.concurrency }, work))
@@ -58,7 +63,7 @@ export async function runSeeds(plan: Plan): Promise<ReadonlyMap<string, number>>
 
 interface SeedDeps extends Plan {
   readonly dialect: Dialect
-  readonly server: Readonly<Record<string, string>>
+  readonly server: SeedServer
   readonly count: (what: string) => void
 }
 
@@ -70,7 +75,8 @@ async function runSeed(seed: number, deps: SeedDeps): Promise<Outcome> {
   const note = (line: string): void =>
     void lines.push(`${((performance.now() - startMs) / 1000).toFixed(1).padStart(6)} ${line}`)
   await using database = await dialect.createDatabase(server, `seed_${seed}`, model)
-  const administrator = new Administrator({ dialect, model, database, patienceMs, note, count })
+  using copy = new Copy((cause) => count(`stop: ${cause}`))
+  const administrator = new Administrator({ dialect, model, database, copy, patienceMs, note, count })
   const settings = Object.entries(administrator.settings).filter(([key]) => !key.startsWith('database.'))
   lines.push(
     `${deps.database}, seed ${seed}, ${database.description}`,

@@ -105,17 +105,6 @@ const HARMLESS: readonly Omit<Step, 'isHarmful'>[] = [
     run: (table, session) => session.migrate(`ALTER TABLE ${table.name} DROP COLUMN ${table.columns.pop()?.name}`),
   },
   {
-    name: 'rename a column',
-    async run(table, session) {
-      const { model } = session
-      const column = model.pick(table.columns) as Column
-      const [former, { name }] = [column.name, model.newColumn(column.kind)]
-      model.formerNames.set(name, former)
-      column.name = name
-      await session.migrate(`ALTER TABLE ${table.name} RENAME COLUMN ${former} TO ${name}`)
-    },
-  },
-  {
     name: 'add an index',
     async run(table, session) {
       const { model } = session
@@ -128,6 +117,25 @@ const HARMLESS: readonly Omit<Step, 'isHarmful'>[] = [
 
 const HARMFUL: readonly Omit<Step, 'isHarmful'>[] = [
   {
+    name: 'rename a column',
+    async run(table, { model, migrate }) {
+      const column = model.pick(table.columns) as Column
+      const former = column.name
+      column.name = model.newColumn(column.kind).name
+      model.harm(table)
+      await migrate(`ALTER TABLE ${table.name} RENAME COLUMN ${former} TO ${column.name}`)
+    },
+  },
+  {
+    name: 'add a generated column',
+    fits: isPlain,
+    async run(table, { model, migrate }) {
+      const column = `generated_${model.next()} integer GENERATED ALWAYS AS (id * 2) STORED`
+      model.harm(table)
+      await migrate(`ALTER TABLE ${table.name} ADD COLUMN ${column}`)
+    },
+  },
+  {
     name: 'add a column with a default',
     async run(table, session) {
       session.model.harm(table)
@@ -139,8 +147,6 @@ const HARMFUL: readonly Omit<Step, 'isHarmful'>[] = [
     async run(table, session) {
       const column = session.model.pick(table.columns) as Column
       session.model.harm(table)
-      // Values under a name from before a rename belong to the dropped column, and not to the new one.
-      session.model.formerNames.delete(column.name)
       const [drop, add] = [`DROP COLUMN ${column.name}`, `ADD COLUMN ${definition(column)}`]
       // Within one statement, MySQL keeps the column's index, and rejects it if the new type is narrower.
       const changes = column.isIndexed ? [drop, add] : [`${drop}, ${add}`]
@@ -152,6 +158,7 @@ const HARMFUL: readonly Omit<Step, 'isHarmful'>[] = [
     fits: isPlain,
     async run(table, { model, database, migrate }) {
       const column = `tenant_${model.next()}`
+      table.hasWideKey = true
       model.harm(table)
       await migrate(
         `ALTER TABLE ${table.name} ADD COLUMN ${column} integer NOT NULL DEFAULT 1, ADD UNIQUE (id)`,

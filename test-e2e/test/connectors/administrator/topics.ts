@@ -1,6 +1,8 @@
+import { getOrInsert } from '@millrace/base'
 import { changeOf } from '../../../../packages/connect/cdc/test/records.ts'
 import type { SourceRecord } from '../../../../packages/connect/connect/src/index.ts'
-import type { Row } from './dialect.ts'
+import type { Copy } from './copy.ts'
+import type { Database, Row } from './dialect.ts'
 import { MARKERS, type Model, SIGNALS } from './model.ts'
 
 /** Replays the records of each topic, and notices records that nothing called for. */
@@ -22,12 +24,18 @@ export class Topics {
   /** The first needless record of each table. */
   readonly needless = new Map<string, string>()
   private readonly model: Model
-  private readonly schema: string
+  private readonly database: Database
+  private readonly jdbcCopy: Copy
+  /** The change events of each table. */
+  private readonly events = new Map<string, SourceRecord[]>()
+  /** The table whose records each topic has. */
+  private readonly owners = new Map<string, string>()
   private readonly copies = new Map<string, Map<number, Row>>()
   private readonly histories = new Map<string, string[]>()
 
-  constructor(model: Model, schema: string) {
-    this.schema = schema
+  constructor(model: Model, database: Database, jdbcCopy: Copy) {
+    this.database = database
+    this.jdbcCopy = jdbcCopy
     this.model = model
   }
 
@@ -50,18 +58,22 @@ export class Topics {
 
   /** Empties all topics. */
   clear(): void {
-    this.copies.clear()
+    for (const state of [this.copies, this.events, this.owners, this.jdbcCopy]) state.clear()
     this.records.length = 0
   }
 
   apply(record: SourceRecord): void {
-    const [, schema, name] = record.topic.split('.')
-    if (schema !== this.schema) return
+    if (record.topic.split('.')[1] !== this.database.schema) return
+    // The first record decides, so the rows of a second table with the same topic show as a difference.
+    const table = (record.value.value as { source: { table: string } } | null)?.source.table
+    const name = this.owners.get(record.topic) ?? table ?? ''
+    this.owners.set(record.topic, name)
     const [operation, row] = changeOf(record)
     const id = Number((row ?? (record.key?.value as Row | null))?.['id'])
     if (name === MARKERS && operation === 'c') this.marker = Math.max(this.marker, id)
-    if (name === undefined || name === MARKERS || name === SIGNALS || operation === 'tombstone') return
+    if (name === MARKERS || name === SIGNALS || operation === 'tombstone') return
     this.count++
+    getOrInsert(this.events, name, () => []).push(record)
     this.record(name, operation === 't' ? 't' : `${operation}${id}`)
     this.checkNeed(name, operation, id)
     const copy = this.copyOf(name)
@@ -83,32 +95,43 @@ export class Topics {
     if (operation === 't' && copy.size > 0) needless.set(name, 'its topic was truncated')
     if (operation === 'r' && copy.has(id)) needless.set(name, `row ${id} was read again`)
     // A topic that needs a repair can still have a row that has left the table.
-    const mayExist = this.mayRepeat || this.readLate.has(`${this.schema}.${name}`) || model.allows('repair', name)
+    const mayExist = this.mayRepeat || this.readLate.has(`${this.database.schema}.${name}`) || model.allows('repair', name)
     if (operation === 'c' && copy.has(id) && !mayExist) needless.set(name, `row ${id} was created twice`)
   }
 
   /** Returns the first difference between a table's rows and its topic, or null if they are equal. */
   difference(name: string, rows: readonly Row[]): string | null {
-    const copy = this.copyOf(name)
+    return this.compare({ name, rows }, this.copyOf(name), 'the topic')
+  }
+
+  /** Like `difference`, for the table that the JDBC sink makes of the topic. */
+  jdbcDifference(name: string, rows: readonly Row[]): Promise<string | null> {
+    return this.jdbcCopy.rowsAfter(name, this.events.get(name) ?? []).then(
+      (copy) => this.compare({ name, rows }, copy, 'the copy'),
+      (error: unknown) => `the sink has stopped: ${String(error)}`,
+    )
+  }
+
+  private compare(
+    { name, rows }: { readonly name: string; readonly rows: readonly Row[] },
+    copy: ReadonlyMap<number, Row>,
+    what: string,
+  ): string | null {
     for (const row of rows) {
       const id = Number(row['id'])
       const copied = copy.get(id)
       if (copied === undefined && this.mayLackRows && this.model.allows('repair', name)) continue
-      if (copied === undefined) return `the topic lacks row ${id}`
+      if (copied === undefined) return `${what} lacks row ${id}`
       for (const [column, value] of Object.entries(row)) {
-        const [found, wanted] = [canonical(this.valueOf(copied, column)), canonical(value)]
-        if (found !== wanted) return `row ${id} has ${column} = ${found} in the topic, but ${wanted} in the table`
+        if (column.startsWith('generated_') && !this.database.logsGeneratedColumns) continue
+        // A record from before the column existed counts as having null.
+        const [found, wanted] = [canonical(copied[column]), canonical(value)]
+        if (found !== wanted) return `row ${id} has ${column} = ${found} in ${what}, but ${wanted} in the table`
       }
     }
     const ids = new Set(rows.map((row) => Number(row['id'])))
     const surplus = copy.keys().find((id) => !ids.has(id))
-    return surplus === undefined ? null : `the topic has the surplus row ${surplus}`
-  }
-
-  /** Returns a column's value. A record from before the column existed counts as having null. */
-  private valueOf(row: Row, column: string): unknown {
-    const former = this.model.formerNames.get(column)
-    return column in row || former === undefined ? row[column] : this.valueOf(row, former)
+    return surplus === undefined ? null : `${what} has the surplus row ${surplus}`
   }
 }
 
