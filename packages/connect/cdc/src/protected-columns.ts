@@ -83,7 +83,11 @@ export class ProtectedColumns {
   }
 
   /** Records the protected ones among all columns of the database, and throws if a rule has never matched a column. */
-  async start(offsets: readonly SourcePosition[], names: readonly string[], identify?: ColumnIdentifier): Promise<void> {
+  async start(
+    offsets: readonly SourcePosition[],
+    names: readonly string[],
+    identify?: ColumnIdentifier,
+  ): Promise<void> {
     for (const records of [this.seen, this.origins]) records.restore(offsets)
     this.checkRules(names)
     const tables = new Map<string, readonly string[]>()
@@ -180,7 +184,10 @@ export class ProtectedColumns {
       const names = (certain === undefined ? candidates : [certain]).map(({ name }) => name)
       if (!this.isHidden(origin) || names.length === 0 || !names.every((name) => this.isClear(table, name))) return []
       const verb = certain === undefined ? 'may have become' : 'has become'
-      return { key, problem: `The masked or excluded column ${origin} ${verb} ${table}.${names[0]}, which no rule matches` }
+      return {
+        key,
+        problem: `The masked or excluded column ${origin} ${verb} ${table}.${names[0]}, which no rule matches`,
+      }
     })
   }
 

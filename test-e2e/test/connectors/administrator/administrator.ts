@@ -3,7 +3,16 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Properties, SourcePosition } from '../../../../packages/connect/connect/src/index.ts'
 import { Connector } from './connector.ts'
 import type { Copy } from './copy.ts'
-import { type Database, type Dialect, insert, isPlain, type Replica, type Session, type Step, topicNames } from './dialect.ts'
+import {
+  type Database,
+  type Dialect,
+  insert,
+  isPlain,
+  type Replica,
+  type Session,
+  type Step,
+  topicNames,
+} from './dialect.ts'
 import { MARKERS, type Model, PARTITION_SUFFIX, SIGNALS, type Table } from './model.ts'
 import { Fault, Oracle } from './oracle.ts'
 import { drawSettings } from './settings.ts'
@@ -318,7 +327,11 @@ export class Administrator implements Session {
           this.noteLostLog()
         },
       },
-      { name: 'request a snapshot', fits: ({ name }) => !model.hasDefaults && this.settled.has(name), run: ({ name }) => this.signal(name) },
+      {
+        name: 'request a snapshot',
+        fits: ({ name }) => !model.hasDefaults && this.settled.has(name),
+        run: ({ name }) => this.signal(name),
+      },
     ]
     return steps.map((step) => ({ ...step, isHarmful: true }))
   }

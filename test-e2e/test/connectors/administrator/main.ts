@@ -55,8 +55,9 @@ function onOutcome(outcome: Outcome): void {
 const seeds = isReplay ? given.values() : freshSeeds()
 const counts = await runSeeds({ database, seeds, patienceMs: patience * 1000, onOutcome })
 print('')
-const { stops = [], others = [] } = Object.groupBy([...counts].toSorted(([one], [other]) => other.localeCompare(one)), ([what]) =>
-  what.startsWith('stop: ') ? 'stops' : 'others',
+const { stops = [], others = [] } = Object.groupBy(
+  [...counts].toSorted(([one], [other]) => other.localeCompare(one)),
+  ([what]) => (what.startsWith('stop: ') ? 'stops' : 'others'),
 )
 const format = ([what, count]: readonly [string, number]): string => `${String(count).padStart(7)}  ${what}`
 print(others.map(format).join('\n'))

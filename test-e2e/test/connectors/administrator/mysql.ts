@@ -322,7 +322,8 @@ export function mysqlDialect(flavour: Flavour): Dialect {
       },
     }
   }
-  const versionOf: Dialect['versionOf'] = (seed) => (flavour === 'mysql' && seed % 4 === 0 ? 'mysql-server=8' : undefined)
+  const versionOf: Dialect['versionOf'] = (seed) =>
+    flavour === 'mysql' && seed % 4 === 0 ? 'mysql-server=8' : undefined
   // The databases of a server share its binlog, so a seed that purges it must be alone.
   return { concurrency: 1, quietMs: 800, steps: stepsFor(flavour), versionOf, createDatabase }
 }

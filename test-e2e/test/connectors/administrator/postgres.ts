@@ -79,7 +79,9 @@ function standbyOf({ server, data, hasSlots, reconnect }: StandbyDeps): Replica 
     },
     async promote() {
       await server.kill()
-      await shell(`rm -r "$0"; mv "$0.standby" "$0"; : >"$0/standby.signal"; ${hasSlots ? '' : 'rm -rf "$0"/pg_replslot/*'}`)
+      await shell(
+        `rm -r "$0"; mv "$0.standby" "$0"; : >"$0/standby.signal"; ${hasSlots ? '' : 'rm -rf "$0"/pg_replslot/*'}`,
+      )
       await server.start()
       await (await reconnect()).query('SELECT pg_promote()')
       return hasSlots

@@ -95,7 +95,8 @@ export class Topics {
     if (operation === 't' && copy.size > 0) needless.set(name, 'its topic was truncated')
     if (operation === 'r' && copy.has(id)) needless.set(name, `row ${id} was read again`)
     // A topic that needs a repair can still have a row that has left the table.
-    const mayExist = this.mayRepeat || this.readLate.has(`${this.database.schema}.${name}`) || model.allows('repair', name)
+    const mayExist =
+      this.mayRepeat || this.readLate.has(`${this.database.schema}.${name}`) || model.allows('repair', name)
     if (operation === 'c' && copy.has(id) && !mayExist) needless.set(name, `row ${id} was created twice`)
   }
 

@@ -98,7 +98,9 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('%s', (kind) => {
     })
     for (const change of ['SELECT 1', ...changes]) {
       await source.query(quoted(change))
-      await expect.poll(state, { ...PATIENCE, message: change }).toEqual({ rows: await rowsIn(source, source), problems: [] })
+      await expect
+        .poll(state, { ...PATIENCE, message: change })
+        .toEqual({ rows: await rowsIn(source, source), problems: [] })
     }
 
     // Only the join table of Rails has no key. The other topics keep each key, so that a repair can delete it.

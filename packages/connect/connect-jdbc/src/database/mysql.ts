@@ -38,7 +38,15 @@ import {
 } from './mysql-errors.ts'
 import { type Capabilities, prepareSession, queryRows } from './mysql-session.ts'
 import { type OpenTransactions, parseInnodbStatus } from './open-transactions.ts'
-import { buildStatement, deleteOneSql, existsSql, joinWithin, literal, namedColumns, statementTexts } from './mysql-statements.ts'
+import {
+  buildStatement,
+  deleteOneSql,
+  existsSql,
+  joinWithin,
+  literal,
+  namedColumns,
+  statementTexts,
+} from './mysql-statements.ts'
 
 /** How long closing a connection may wait for a statement. */
 const CLOSE_MS = 1_000

@@ -208,7 +208,10 @@ export interface SinkSettings {
 }
 
 /** How records change their tables. The defaults differ for change events with a key, whose table is a copy. */
-type WriteSettings = Pick<SinkSettings, 'mode' | 'keyMode' | 'deletes' | 'truncates' | 'refusesUnkeyed' | 'findsOldRows'>
+type WriteSettings = Pick<
+  SinkSettings,
+  'mode' | 'keyMode' | 'deletes' | 'truncates' | 'refusesUnkeyed' | 'findsOldRows'
+>
 
 function writeSettings(config: SinkConfig, kind: RecordKind): WriteSettings {
   const { 'insert.mode': givenMode, 'delete.enabled': givenDeletes } = config

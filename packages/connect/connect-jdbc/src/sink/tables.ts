@@ -76,7 +76,11 @@ export class Tables {
     this.log.info({ sql }, 'table changed')
   }
 
-  private async create(database: Database, name: TableName, { fields, keyLength, isChangeEvent }: Layout): Promise<void> {
+  private async create(
+    database: Database,
+    name: TableName,
+    { fields, keyLength, isChangeEvent }: Layout,
+  ): Promise<void> {
     const key = fields.slice(0, keyLength).map((field) => database.quote(this.columnName(field)))
     const statement = (hasDefaults: boolean): string => {
       const columns = fields.map((field, at) =>
@@ -88,7 +92,10 @@ export class Tables {
     await this.run(database, statement, async () => (await database.target(name)) !== null)
   }
 
-  private async addColumns(database: Database, { table: name, fields, isCopy }: TableChange & { kind: 'add' }): Promise<void> {
+  private async addColumns(
+    database: Database,
+    { table: name, fields, isCopy }: TableChange & { kind: 'add' },
+  ): Promise<void> {
     for (const field of fields) {
       const statement = (hasDefaults: boolean): string =>
         `ALTER TABLE ${tableSql(database, name)} ADD COLUMN ${this.columnSql(database, name, field, { isNew: true, isCopy, hasDefaults })}`

@@ -188,7 +188,11 @@ export class ReplacedTables {
 
   private truncation(path: Path, shape: CapturedTable['shape'] | null, cause: Cause): readonly SourceRecord[] {
     const { context, events } = this.deps
-    const table = capturedTable(path, shape ?? { columns: [], key: [] }, { config: context.config, events, isFollowed: true })
+    const table = capturedTable(path, shape ?? { columns: [], key: [] }, {
+      config: context.config,
+      events,
+      isFollowed: true,
+    })
     return this.records(table, { after: null, source: cause.source(path, 'false') }, cause)
   }
 

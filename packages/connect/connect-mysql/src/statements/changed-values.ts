@@ -33,7 +33,9 @@ export function rowEffect(history: readonly TableShape[], { clauses, isLenient }
   if (before.columns.length > 0 && key.some(changesValues)) return 'rekeyed'
   // Consumers have the values of a renamed column under its former name.
   const isRenamed = ({ old, now }: DraftColumn): boolean => old !== null && old.toLowerCase() !== now.name.toLowerCase()
-  return columns.some((column) => changesValues(column) || (isRenamed(column) && !key.includes(column))) ? 'altered' : null
+  return columns.some((column) => changesValues(column) || (isRenamed(column) && !key.includes(column)))
+    ? 'altered'
+    : null
 }
 
 /** Whether list partitions get new values. The server deletes the rows of any value that the statement omits. */

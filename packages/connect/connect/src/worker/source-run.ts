@@ -178,7 +178,10 @@ export class SourceRun<Keys extends ConfigKeys> {
     return new Map(others.flatMap((name) => [...statuses.topicsOf(name)].map((topic) => [topic, name] as const)))
   }
 
-  private deliveryDeps(plugin: SourceConnector<Keys>, task: SourceTask<ConfigOf<Keys>>): Omit<DeliveryDeps, 'producer' | 'offsetProducer'> {
+  private deliveryDeps(
+    plugin: SourceConnector<Keys>,
+    task: SourceTask<ConfigOf<Keys>>,
+  ): Omit<DeliveryDeps, 'producer' | 'offsetProducer'> {
     const { connector, stopController, counts, usedTopic, mayWrite } = this.deps
     const { signal } = stopController
     const { config, clients, offsets, budget } = this.resources
