@@ -36,6 +36,7 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its MariaDB
     [`${OWNED} ON DELETE RESTRICT ON UPDATE CASCADE`, 'UPDATE users SET id = 3 WHERE id = 1', 'r10'],
     [KEY, 'TRUNCATE orders; INSERT INTO orders VALUES (20, 1)', 'c20 d10'],
     [KEY, 'ALTER TABLE orders ADD size int DEFAULT 5', 'r r'],
+    [KEY, 'ALTER TABLE orders RENAME COLUMN owner TO buyer', 'r r'],
     [KEY, 'ALTER TABLE orders DROP PRIMARY KEY, ADD PRIMARY KEY (owner, id)', 'd d r r'],
     [
       KEY,

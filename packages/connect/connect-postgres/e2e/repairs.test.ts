@@ -2,7 +2,7 @@ import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { drain, eventsIn, replay } from '../../cdc/test/records.ts'
-import { createDatabase, type Database, recordsAfterSearches, startServer, streaming } from './databases.ts'
+import { connectTo, createDatabase, type Database, recordsAfterSearches, startServer, streaming } from './databases.ts'
 
 const TOPIC = 't.public.items'
 const COLUMNS = '(id integer PRIMARY KEY, price integer NOT NULL)'
@@ -30,6 +30,7 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
     ],
     ['ALTER TABLE items ALTER price TYPE integer USING price * 100', 'r2'],
     ['ALTER TABLE items ADD size integer DEFAULT 5', 'r1 r2'],
+    ['ALTER TABLE items RENAME price TO cost', 'r1 r2'],
     ['ALTER TABLE items DROP CONSTRAINT items_pkey, ADD PRIMARY KEY (price, id)', 'd1 d2 r1 r2'],
     [
       'ALTER TABLE items DROP CONSTRAINT items_pkey, ADD PRIMARY KEY (price); DELETE FROM items WHERE id = 1',
@@ -56,6 +57,25 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
       expect(eventsIn(database.topics, TOPIC)).toContain('t')
     },
   )
+
+  it('without a key, which gets a replica identity only when it needs one, and is not locked', async () => {
+    const logs = 'CREATE TABLE logs (id integer); CREATE TABLE own (id integer); ALTER TABLE own REPLICA IDENTITY NOTHING'
+    await using database = await createDatabase(server, `${ITEMS.replace(' PRIMARY KEY', '')}; ${logs}`)
+    const full = async (): Promise<unknown> =>
+      (await database.sql.query("SELECT relname FROM pg_class WHERE relreplident = 'f'")).rows
+    await using run = await streaming(await database.read())
+    const backup = await connectTo(server, database.sql.database)
+    await backup.query('BEGIN; TABLE items')
+    await database.sql.query(`INSERT INTO logs VALUES (1); INSERT INTO own VALUES (1); DELETE FROM own;
+      DELETE FROM items WHERE id = 1; SELECT pg_stat_force_next_flush()`)
+    await recordsAfterSearches(run)
+    expect(await full()).toEqual([])
+    await backup.end()
+    await expectRepaired(database, run)
+    expect(await full()).toEqual([{ relname: 'items' }])
+    await database.sql.query('DELETE FROM items')
+    expect(eventsIn(await run.take(1), TOPIC)).toEqual(['d'])
+  })
 
   it('after its slot was lost', async () => {
     await using database = await createDatabase(server, ITEMS)

@@ -45,9 +45,12 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('%s', (kind) => {
        WHERE table_schema = ${either("'public'", 'DATABASE()')} ORDER BY ordinal_position`,
     )
     const texts: string[] = []
-    for (const [table, own] of Map.groupBy(columns, ({ t }) => t))
-      for (const row of await sql.query(quoted(`SELECT ${own.map(({ c }) => `"${c}"`).join()} FROM "${table}"`)))
-        texts.push(`${table} ${JSON.stringify(row)}`)
+    for (const [table, own] of Map.groupBy(columns, ({ t }) => t)) {
+      // Values are compared as text without trailing zeros, because the sink chooses its own column types.
+      const values = own.map(({ c }) => `CASE WHEN "${c}" IS NOT NULL THEN concat("${c}") END AS "${c}"`)
+      for (const row of await sql.query(quoted(`SELECT ${values.join()} FROM "${table}"`)))
+        texts.push(`${table} ${JSON.stringify(row).replaceAll(/\.0+"|(\.\d*[1-9])0+"/g, '$1"')}`)
+    }
     return texts.toSorted()
   }
 
