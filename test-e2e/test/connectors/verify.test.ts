@@ -345,6 +345,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
 
     it('reports rows whose records were deleted by retention', async () => {
       expect(findings(await verified(source))).toEqual([])
+      await fixture.client.admin.alterTopicConfigs(fixture.topicOf('notes'), { 'cleanup.policy': 'delete' })
       await fixture.client.admin.deleteRecords(fixture.topicOf('notes'), 0, -1)
       expect(findings(await verified(source))).toEqual(['the topic has no record, but its oldest records were deleted'])
     })

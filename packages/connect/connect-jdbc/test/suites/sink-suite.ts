@@ -56,6 +56,29 @@ export function describeSink(open: () => Promise<TestDatabase>): void {
       expect(await database.query('SELECT name FROM large_ids')).toEqual([{ name: 'b' }])
     })
 
+    it('finds the row of a change without a key by all its old values, and changes only one', async () => {
+      const row = struct({
+        name: TEXT,
+        score: { type: 'float32', optional: true },
+        data: { type: 'bytes', optional: true },
+        doc: { ...TEXT, name: 'io.debezium.data.Json' },
+        at: { type: 'int64', optional: true, name: 'io.debezium.time.MicroTimestamp' },
+      })
+      const full = { name: 'a', score: 0.1, data: Buffer.of(0x80), doc: '{"b":1, "a":[2]}', at: 1_000_001 }
+      const empty = { name: null, score: null, data: null, doc: null, at: null }
+      const event = (op: string, rows: object) => ({ topic: 'unkeyed', value: change(envelope(row), op, rows) })
+      await using run = await runSink(jdbcSink, { 'connection.url': database.url, 'auto.create': 'true' })
+      await run.put([
+        ...[{ ...full, name: 'A' }, full, full, full, empty].map((after) => event('c', { after })),
+        event('u', { before: full, after: { ...full, name: 'b' } }),
+        event('d', { before: full }),
+        event('d', { before: empty }),
+      ])
+      expect(run.rejected).toEqual([])
+      const names = (await database.query('SELECT name FROM unkeyed')).map(({ name }) => String(name))
+      expect(names.toSorted()).toEqual(['A', 'a', 'b'])
+    })
+
     it('tells rows apart whose keys are bytes that are no text', async () => {
       const key = struct({ id: { type: 'bytes' } })
       const event = (id: number, former = id) => ({
