@@ -257,6 +257,7 @@ export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends C
   readonly kind: 'source';
   exactlyOnce?(config: ConfigOf<Keys>): boolean;
   endsTransactions?(config: ConfigOf<Keys>): boolean;
+  isChangelog?(record: SourceRecord, config: ConfigOf<Keys>): boolean;
   checkPosition?(position: SourcePosition): void;
   offsetsAfterReset?(offsets: readonly SourcePosition[]): readonly SourcePosition[];
   verifier?(context: SourceContext<ConfigOf<Keys>>): Promise<SourceVerifier>;

@@ -51,7 +51,11 @@ describe.skipIf(!HAS_SERVERS)('a masked column', () => {
     ['swaps its name and back', SWAP + WRITE + SWAP, 'users'],
     ['is renamed and then dropped', TAKE_NAME + WRITE + alter('DROP contact'), 'users'],
     ['is in a renamed table that lost a column', alter('DROP visits', 'RENAME TO people'), 'people'],
-    ['takes the name of a TOAST value of an earlier update', `UPDATE users SET visits = 1; ${TAKE_NAME}${alter('ADD email text')}`, 'users'],
+    [
+      'takes the name of a TOAST value of an earlier update',
+      `UPDATE users SET visits = 1; ${TAKE_NAME}${alter('ADD email text')}`,
+      'users',
+    ],
   ])('stops the task if it %s', async (_, statements, table) => {
     await using database = await createDatabase(server, USERS)
     const run = await after(database, `${statements} INSERT INTO ${table} (id) VALUES (9)`)

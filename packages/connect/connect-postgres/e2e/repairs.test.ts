@@ -59,7 +59,8 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
   )
 
   it('without a key, which gets a replica identity only when it needs one, and is not locked', async () => {
-    const logs = 'CREATE TABLE logs (id integer); CREATE TABLE own (id integer); ALTER TABLE own REPLICA IDENTITY NOTHING'
+    const logs =
+      'CREATE TABLE logs (id integer); CREATE TABLE own (id integer); ALTER TABLE own REPLICA IDENTITY NOTHING'
     await using database = await createDatabase(server, `${ITEMS.replace(' PRIMARY KEY', '')}; ${logs}`)
     const full = async (): Promise<unknown> =>
       (await database.sql.query("SELECT relname FROM pg_class WHERE relreplident = 'f'")).rows

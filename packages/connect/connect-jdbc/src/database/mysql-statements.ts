@@ -101,9 +101,6 @@ function sameSql(key: readonly WrittenColumn[], literals: readonly string[]): st
   return key
     .map(({ column, name, at }) => {
       const value = literals[at] ?? ''
-      if (value === 'null') return `${name} IS NULL`
-      // A JSON column would be compared with a JSON string.
-      if (column.kind === 'json') return `JSON_EXTRACT(${name}, '$') = JSON_EXTRACT(${value}, '$')`
       if (column.isLoose !== true || !value.startsWith("'")) return `${name} = ${value}`
       // CHAR columns drop trailing spaces, so trim the value too.
       const text = column.type === 'char' ? `RTRIM(${value})` : value
@@ -122,7 +119,15 @@ export function deleteOneSql(
   { table, columns }: Pick<Write, 'table' | 'columns'>,
   values: readonly SqlValue[],
 ): string {
-  return `DELETE FROM ${tableSql(database, table)} WHERE ${sameSql(writtenColumns(database, columns), rowLiterals(values, columns))} LIMIT 1`
+  const literals = rowLiterals(values, columns)
+  const conditions = writtenColumns(database, columns).map((written) => {
+    const { column, name, at } = written
+    if (values[at] === null) return `${name} IS NULL`
+    // A JSON column would be compared with a JSON string.
+    if (column.kind === 'json') return `JSON_EXTRACT(${name}, '$') = JSON_EXTRACT(${literals[at]}, '$')`
+    return sameSql([written], literals)
+  })
+  return `DELETE FROM ${tableSql(database, table)} WHERE ${conditions.join(' AND ')} LIMIT 1`
 }
 
 /** Returns the SQL for all rows, in as few parts as the server allows. */
