@@ -58,6 +58,17 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its MariaDB
     await expectRepaired(database, run)
   })
 
+  it('after a cascade whose foreign key is gone when the connector starts again', async () => {
+    await createShop(database, `${OWNED} ON DELETE CASCADE`)
+    const first = await database.source('shop')
+    await first.take(4)
+    await drain(first)
+    await first.stop()
+    await database.run('DELETE FROM shop.users WHERE id = 1', 'ALTER TABLE shop.orders DROP FOREIGN KEY orders_ibfk_1')
+    await using second = await database.source('shop', {}, { offsets: first.offsets })
+    await expectRepaired(database, second)
+  })
+
   it('after a restart during the repair', async () => {
     await createShop(database, `${OWNED} ON DELETE CASCADE`)
     const first = await database.source('shop', { 'reread.exclude.list': '.*' })

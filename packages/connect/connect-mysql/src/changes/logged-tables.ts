@@ -121,8 +121,9 @@ export class LoggedTables {
    * binlog position, because the reread rows already reflect the statement.
    */
   async applyDdl(statement: Statement, coordinates: BinlogCoordinates): Promise<readonly TableChange[]> {
-    const { events, versions, foreignKeys } = this.deps
+    const { events, versions, foreignKeys, onCascade } = this.deps
     await foreignKeys.reload(computeEffects(statement, () => []).map(({ path }) => path))
+    for (const path of foreignKeys.affectedByDropped(statement)) onCascade(path)
     const changes = versions.applyDdl(statement, coordinates)
     if (events.protectedColumns.hasRules)
       events.protectedColumns.follow(await this.derivedTables(statement, changes, coordinates))

@@ -1,6 +1,6 @@
 import { isSameList } from '@millrace/base'
 import type { Path } from '../statements/alter-table.ts'
-import { readPath, readStatement } from '../statements/statement.ts'
+import { readPath, readStatement, type Statement } from '../statements/statement.ts'
 import { splitAtCommas, Tokens } from '../statements/tokens.ts'
 import { listTables, quotedName } from '../tables/catalog.ts'
 import type { Database } from './connection.ts'
@@ -52,6 +52,17 @@ export class ForeignKeys {
       paths.push(...keys.map(({ parent }) => parent))
     }
     this.keys = [...this.keys.filter(({ child }) => !done.has(child.join('.'))), ...found]
+  }
+
+  /**
+   * The captured tables that a key may have changed before this statement dropped it. The catalog no longer had the key
+   * if the connector was behind.
+   */
+  affectedByDropped(statement: Statement): readonly Path[] {
+    if (this.isLogged || statement.kind !== 'alter') return []
+    const drops = (word: string): boolean => statement.clauses.some((clause) => new Tokens(clause).skip('DROP', word))
+    if (!drops('FOREIGN') && !drops('CONSTRAINT')) return []
+    return [...[statement.to].filter(this.includes), ...this.affected(statement.to, null)]
   }
 
   /** The keys that refer to a table. */
