@@ -67,6 +67,7 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its MariaDB
     await database.run('DELETE FROM shop.users WHERE id = 1', 'ALTER TABLE shop.orders DROP FOREIGN KEY orders_ibfk_1')
     await using second = await database.source('shop', {}, { offsets: first.offsets })
     await expectRepaired(database, second)
+    expect(eventsIn(database.topics, TOPIC)).toEqual(['r10', 'r20', 'd10'])
   })
 
   it('after a restart during the repair', async () => {
