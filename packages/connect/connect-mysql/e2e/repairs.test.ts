@@ -36,6 +36,7 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its MariaDB
     [`${OWNED} ON DELETE RESTRICT ON UPDATE CASCADE`, 'UPDATE users SET id = 3 WHERE id = 1', 'r10'],
     [KEY, 'TRUNCATE orders; INSERT INTO orders VALUES (20, 1)', 'c20 d10'],
     [KEY, 'ALTER TABLE orders ADD size int DEFAULT 5', 'r r'],
+    [KEY, 'ALTER TABLE orders RENAME COLUMN owner TO buyer', 'r r'],
     [KEY, 'ALTER TABLE orders DROP PRIMARY KEY, ADD PRIMARY KEY (owner, id)', 'd d r r'],
     [
       KEY,
@@ -55,6 +56,18 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its MariaDB
       .poll(() => drain(run).then(events))
       .toMatch(new RegExp(`^${expected.replaceAll(/\b([a-z])\b/g, '$1\\d*')}$`))
     await expectRepaired(database, run)
+  })
+
+  it('after a cascade whose foreign key is gone when the connector starts again', async () => {
+    await createShop(database, `${OWNED} ON DELETE CASCADE`)
+    const first = await database.source('shop')
+    await first.take(4)
+    await drain(first)
+    await first.stop()
+    await database.run('DELETE FROM shop.users WHERE id = 1', 'ALTER TABLE shop.orders DROP FOREIGN KEY orders_ibfk_1')
+    await using second = await database.source('shop', {}, { offsets: first.offsets })
+    await expectRepaired(database, second)
+    expect(eventsIn(database.topics, TOPIC)).toEqual(['r10', 'r20', 'd10'])
   })
 
   it('after a restart during the repair', async () => {

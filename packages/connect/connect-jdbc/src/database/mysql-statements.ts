@@ -114,6 +114,22 @@ export function existsSql(database: Database, { table, columns, rows: [row = []]
   return `SELECT 1 FROM ${tableSql(database, table)} WHERE ${sameSql(writtenColumns(database, columns), rowLiterals(row, columns))} LIMIT 1`
 }
 
+export function deleteOneSql(
+  database: Database,
+  { table, columns }: Pick<Write, 'table' | 'columns'>,
+  values: readonly SqlValue[],
+): string {
+  const literals = rowLiterals(values, columns)
+  const conditions = writtenColumns(database, columns).map((written) => {
+    const { column, name, at } = written
+    if (values[at] === null) return `${name} IS NULL`
+    // A JSON column would be compared with a JSON string.
+    if (column.kind === 'json') return `JSON_EXTRACT(${name}, '$') = JSON_EXTRACT(${literals[at]}, '$')`
+    return sameSql([written], literals)
+  })
+  return `DELETE FROM ${tableSql(database, table)} WHERE ${conditions.join(' AND ')} LIMIT 1`
+}
+
 /** Returns the SQL for all rows, in as few parts as the server allows. */
 export function statementTexts(
   { rows, columns }: Write,

@@ -48,6 +48,7 @@ export const NEWLY_PUBLISHED = 'the table is newly published or included, or its
 export interface CapturedTable extends RowReaders {
   readonly id: number
   readonly path: readonly [string, string]
+  readonly columns: readonly Column[]
   readonly events: TableEvents
   readonly labels: EnumLabels
 }
@@ -177,8 +178,8 @@ export class LoggedTables {
     if (name !== null && hasOtherKey(this.tables.get(id)?.table ?? null, table, logged))
       this.deps.states.mark(path.join('.'), 'rekeyed')
     this.tables.set(id, { logged, transaction, table, name, needsRead })
-    if (name !== null && transaction !== null)
-      this.files.onDescribed(id, await this.deps.loggedNames(logged, transaction))
+    const names = name === null || transaction === null ? null : await this.deps.loggedNames(logged, transaction)
+    if (names !== null && this.files.onDescribed(id, names)) this.deps.states.mark(path.join('.'), 'altered')
     this.described = id
     return table !== null
   }
@@ -230,6 +231,7 @@ export class LoggedTables {
     return {
       id: logged.id,
       path: logged.path,
+      columns: table.columns,
       events: own,
       rows,
       key,
