@@ -5,32 +5,21 @@ import { inOrder, ROW_HEADERS, type StoreChange } from '../../task/store.ts'
 import type { OutputRecord } from '../../task/task-options.ts'
 import { toTimestamp, withAnyTime } from '../../task/topic-limits.ts'
 import type { TaskScope } from '../input/logs.ts'
-import type { RunSettings } from '../options.ts'
-import type { World } from '../world.ts'
-import { markerPeriod, PERIOD } from './old-results.ts'
 import type { CommitRecord } from './outputs.ts'
 import type { PartitionCounts } from '../partitions/counts.ts'
 import type { WrittenTopics } from './written-topics.ts'
-
-interface CommitRecordsDeps extends TaskScope {
-  readonly world: Pick<World, 'wallMs'>
-  readonly settings: Pick<RunSettings, 'clock'>
-  readonly counts: PartitionCounts
-}
 
 /** Turns the results and state changes of a task into the records of its commits. */
 export class CommitRecords {
   private readonly partition: number
   private readonly counts: PartitionCounts
-  private readonly written: Pick<WrittenTopics, 'limits' | 'retentionMs'>
-  private readonly now: () => number
+  private readonly written: Pick<WrittenTopics, 'limits'>
   /** The changelog topic of each store. `stores` is the reverse mapping. */
   private readonly topics: ReadonlyMap<string, string>
   private readonly stores: ReadonlyMap<string, string>
 
-  constructor(task: CommitRecordsDeps, written: Pick<WrittenTopics, 'limits' | 'retentionMs'>) {
-    const { world, settings, topology, subTopology, partition, counts } = task
-    this.now = () => settings.clock?.now() ?? world.wallMs()
+  constructor(task: TaskScope & { readonly counts: PartitionCounts }, written: Pick<WrittenTopics, 'limits'>) {
+    const { topology, subTopology, partition, counts } = task
     this.partition = partition
     this.counts = counts
     this.written = written
@@ -49,13 +38,8 @@ export class CommitRecords {
   }: OutputRecord): CommitRecord {
     const partition = partitionKey === undefined ? given : partitionOfKey(partitionKey, this.counts.get(topic) ?? 1)
     const timestamp = toTimestamp(time)
-    const record: CommitRecord =
-      partition === undefined
-        ? { topic, key, value, headers, timestamp }
-        : { topic, partition, key, value, headers, timestamp }
-    const retentionMs = this.written.retentionMs(topic)
-    const period = retentionMs === Infinity ? undefined : markerPeriod(timestamp, retentionMs, this.now())
-    return period === undefined ? record : Object.assign(record, { [PERIOD]: period })
+    if (partition === undefined) return { topic, key, value, headers, timestamp }
+    return { topic, partition, key, value, headers, timestamp }
   }
 
   /** Returns the changelog records, grouped in the order in which they must be written. */

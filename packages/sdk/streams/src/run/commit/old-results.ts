@@ -7,26 +7,23 @@
 import { getOrInsert } from '@millrace/base'
 import { type Client, partitionOfKey } from '@millrace/client'
 
-/** A symbol, because a producer rejects records with unknown fields. */
-export const PERIOD: unique symbol = Symbol('period')
-
-export interface Result {
+interface Result {
   readonly topic: string
   readonly partition?: number | undefined
   readonly key: Uint8Array | null
-  /** Set for an old result, which must follow a marker of this period. See `markerPeriod`. */
-  readonly [PERIOD]?: number
+  readonly timestamp: number
+}
+
+/** What decides whether the results of a commit are old. */
+export interface Retention {
+  readonly now: number
+  /** Returns the age at which a topic deletes a record, or Infinity. */
+  readonly retentionMs: (topic: string) => number
 }
 
 /** The retention is divided into this many periods. A result can expire at most one period early. */
 const PERIODS = 10
 const MIN_PERIOD_MS = 60_000
-
-/** Returns the number of the current period if a timestamp is more than one period old. */
-export function markerPeriod(timestamp: number, retentionMs: number, now: number): number | undefined {
-  const periodMs = Math.max(MIN_PERIOD_MS, retentionMs / PERIODS)
-  return now - timestamp > periodMs ? Math.floor(now / periodMs) : undefined
-}
 
 /** Keeps retention from deleting the old results of a task as soon as they are written. */
 export class OldResults<R extends Result> {
@@ -41,25 +38,24 @@ export class OldResults<R extends Result> {
   }
 
   /** Resolves when each partition that can get an old result has a recent marker. Discard the object if it rejects. */
-  async protect(records: readonly R[]): Promise<void> {
-    const old = Map.groupBy(
-      records.filter((record) => record[PERIOD] !== undefined),
-      ({ topic }) => topic,
-    )
-    for (const [topic, results] of old)
-      for (;;) {
+  async protect(records: readonly R[], { now, retentionMs }: Retention): Promise<void> {
+    const aged = records.filter(({ timestamp }) => now - timestamp > MIN_PERIOD_MS)
+    for (const [topic, results] of Map.groupBy(aged, (record) => record.topic)) {
+      const periodMs = Math.max(MIN_PERIOD_MS, retentionMs(topic) / PERIODS)
+      const old = results.filter(({ timestamp }) => now - timestamp > periodMs)
+      while (old.length > 0) {
         // Look again after each write, because the producer may have learned of added partitions meanwhile.
         const { partitions } = this.client.cachedMetadata(topic) ?? (await this.client.admin.describeTopic(topic))
-        const copies = this.takeCopies(topic, results, partitions.length)
+        const copies = this.takeCopies(old, Math.floor(now / periodMs), partitions.length)
         if (copies.length === 0) break
         await this.writeAborted(copies)
       }
+    }
   }
 
   /** Returns the first result for each partition that needs a marker. One without a key can go to any partition. */
-  private takeCopies(topic: string, results: readonly R[], count: number): R[] {
-    const periods = getOrInsert(this.periods, topic, () => new Map<number, number>())
-    const period = results.at(-1)?.[PERIOD] as number
+  private takeCopies(results: readonly R[], period: number, count: number): R[] {
+    const periods = getOrInsert(this.periods, (results[0] as R).topic, () => new Map<number, number>())
     const due = new Set(Array.from({ length: count }, (_, at) => at).filter((at) => periods.get(at) !== period))
     const copies: R[] = []
     for (const result of results) {

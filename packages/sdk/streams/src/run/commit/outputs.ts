@@ -5,12 +5,11 @@ import { sleep } from '@millrace/client/internal'
 import { type SubTopology, taskId, type Topology } from '../../graph/topology.ts'
 import type { RecordContent } from '../../task/topic-limits.ts'
 import type { World } from '../world.ts'
-import { OldResults, type PERIOD, type Result } from './old-results.ts'
+import { OldResults, type Retention } from './old-results.ts'
 
 export type CommitRecord = Omit<RecordContent, 'headers'> &
   Partial<RecordContent> &
-  Pick<ProducerRecord, 'topic' | 'partition'> &
-  Pick<Result, typeof PERIOD>
+  Pick<ProducerRecord, 'topic' | 'partition'>
 
 /** Everything that a task writes in one commit. */
 export interface Commit {
@@ -19,6 +18,8 @@ export interface Commit {
   readonly changes: readonly (readonly CommitRecord[])[]
   /** Where the task resumes after a restart. */
   readonly offsets: readonly NewOffset[]
+  /** Set if `records` are results, which can be older than their topics' retention. */
+  readonly retention?: Retention
   /** Called with the acknowledged records. It can throw to stop the commit. */
   readonly check?: (sent: readonly SentRecord[]) => void
   /** Nothing becomes visible before this resolves. A transaction writes its records meanwhile. */
@@ -121,8 +122,8 @@ export class ExactlyOnce implements Outputs {
     return this.producer.transaction(() => undefined)
   }
 
-  async commit({ records, changes, offsets, check, confirmed }: Commit): Promise<readonly SentRecord[]> {
-    await this.oldResults.protect(records)
+  async commit({ records, changes, offsets, retention, check, confirmed }: Commit): Promise<readonly SentRecord[]> {
+    if (retention) await this.oldResults.protect(records, retention)
     const all = [...records, ...changes.flat()]
     try {
       return await this.producer.transaction(async (transaction) => {
@@ -206,9 +207,9 @@ export class AtLeastOnce implements Outputs {
    * 2. The task's next owner restores the window as closed, and reprocesses the input. The window's records now count
    *    as late, so its result is never emitted.
    */
-  async commit({ records, changes, offsets, check, confirmed }: Commit): Promise<readonly SentRecord[]> {
+  async commit({ records, changes, offsets, retention, check, confirmed }: Commit): Promise<readonly SentRecord[]> {
     await confirmed
-    await this.oldResults.protect(records)
+    if (retention) await this.oldResults.protect(records, retention)
     let sent: readonly SentRecord[] = []
     for (const group of [records, ...changes])
       try {

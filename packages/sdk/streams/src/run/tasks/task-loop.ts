@@ -396,6 +396,7 @@ export class TaskLoop implements Disposable {
       records,
       changes: this.commitRecords.ofChanges(changes, this.wallClock),
       offsets: offsetsToCommit(deps.subTopology, progress, completeAt),
+      retention: { now: this.wallClock, retentionMs: (topic) => this.written.retentionMs(topic) },
     })
     deps.shared?.offsets.committed(progress)
     this.progress = { ...this.progress, offsets }

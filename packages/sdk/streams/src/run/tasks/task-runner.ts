@@ -240,7 +240,7 @@ export class TaskRunner {
     const { world, client, topology, watch, placements } = this.deps
     const merged = inputs.flatMap((input) => (input.merged ? input.topic : []))
     const check: Commit['check'] = (sent) => checkSameTopics(client, topicIds, sent)
-    const commit: Outputs['commit'] = async ({ records: results, changes, offsets }) => {
+    const commit: Outputs['commit'] = async ({ records: results, changes, offsets, retention }) => {
       const records = await placements.route(results)
       await watch.verify(CHECKED_MS)
       this.dropping.signal.throwIfAborted()
