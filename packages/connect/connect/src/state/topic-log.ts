@@ -1,4 +1,4 @@
-import { asBuffer, type Logger, MillraceError, restoreCount } from '@millrace/base'
+import { asBuffer, type Logger, MillraceError, namedCommand, restoreCount } from '@millrace/base'
 import { type Client, type Consumer, isAccessError, type Producer, type TopicMetadata } from '@millrace/client'
 import { DENIED_RETRY_MS, type WorkerDenials } from '../denials.ts'
 import { pause } from '../pause.ts'
@@ -164,7 +164,7 @@ export class TopicLog {
       'CONFIG_INVALID',
       `Topic ${this.topic} has cleanup.policy=${policy}, so it would lose the state of connectors.`,
       {
-        fix: `Set it to compact: millrace topic alter ${this.topic} --config cleanup.policy=compact.`,
+        fix: `Set it to compact: ${namedCommand('topic alter', this.topic, '--config cleanup.policy=compact')}.`,
       },
     )
   }

@@ -1,3 +1,4 @@
+import { namedCommand } from '@millrace/base'
 import type { Logger } from '@millrace/base'
 import type { Connector, Properties, SinkConnector, SourceConnector, SourceContext } from '../connector.ts'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
@@ -67,7 +68,7 @@ async function verifySource(connector: SourceConnector, deps: VerificationDeps):
   const tables = comparison.report().map((table, at) => ({ ...table, beforeRepair: (found[at] ?? table).differences }))
   if (stall !== null)
     return { tables, advice: [`The repair is not complete, because ${stall}. It continues when the task runs.`] }
-  const advice = `Differences remain. The status of the task says why: millrace connector status ${deps.name}`
+  const advice = `Differences remain. The status of the task says why: ${namedCommand('connector status', deps.name)}`
   return { tables, advice: overallResult(tables) === 'different' ? [advice] : [] }
 }
 
