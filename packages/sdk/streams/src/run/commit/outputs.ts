@@ -19,7 +19,7 @@ export interface Commit {
   /** Where the task resumes after a restart. */
   readonly offsets: readonly NewOffset[]
   /** Set if `records` are results, which can be older than their topics' retention. */
-  readonly retention?: Retention
+  readonly retention?: Retention | undefined
   /** Called with the acknowledged records. It can throw to stop the commit. */
   readonly check?: (sent: readonly SentRecord[]) => void
   /** Nothing becomes visible before this resolves. A transaction writes its records meanwhile. */

@@ -255,6 +255,7 @@ export class TaskRunner {
         records,
         changes: [...changes, last],
         offsets: offsets.map((offset) => (isTooLong(offset) ? abridge(offset) : offset)),
+        retention,
         check,
         confirmed,
       })
