@@ -40,7 +40,8 @@ export async function checkPartitionOrder(
     const placement = placementOf(placements, topic) as Placement
     const { partitions, isDeclared } = placement
     if (isDeclared || partitions === 1 || partitions !== sizes.get(topic)) continue
-    if (!lineage.dependsOnPartitionOrder(topic)) continue
+    // The rows of a table have no order across keys, because compaction does not keep one.
+    if (source.role === 'table' || !lineage.dependsOnPartitionOrder(topic)) continue
     const stored = wasPerPartition ? null : await storedVersion(client, name)
     if (stored !== null && new Lineage(stored.description).dependsOnPartitionOrder(topic)) continue
     const wayOut = wasPerPartition
