@@ -1,7 +1,9 @@
 // How many tasks read each topic, and how many partitions a new internal topic gets.
 import { MillraceError } from '@millrace/base'
+import type { SourceNode } from '../../graph/node.ts'
 import { isPerPartition, keyGroups, placementOf, topicsOf, type TopicPlacements } from '../../graph/placement.ts'
 import { changelogTopic, type Topology, writersOf } from '../../graph/topology.ts'
+import { feedsLookup } from '../tasks/lookup-order.ts'
 
 /** How many partitions each topic has. In `counts`, an input has as many as it has tasks. */
 export type PartitionCounts = ReadonlyMap<string, number>
@@ -38,8 +40,10 @@ export function countPartitions(topology: Topology, { placements, sizes }: Plan)
     // A temporary count of 0 prevents infinite recursion if sub-topologies write to each other in a cycle.
     for (const member of open) counts.set(member, 0)
     const read = open.flatMap((member) => writersOf(topology, member)).flatMap((writer) => writer.sources)
-    const count =
-      fixed > 0 ? fixed : Math.max(1, ...read.map((source) => sizes.get(source.topic) ?? decide(source.topic)))
+    // A topic on the way to a join gets no more tasks than its writers have, because each would be a further writer.
+    const isJoined = open.some((member) => feedsLookup(topology, member))
+    const sizeOf = (source: SourceNode): number => (isJoined ? null : sizes.get(source.topic)) ?? decide(source.topic)
+    const count = fixed > 0 ? fixed : Math.max(1, ...read.map(sizeOf))
     for (const member of open) counts.set(member, count)
     return count
   }

@@ -10,6 +10,7 @@ const FOUND = {
   35: 'a skipped record',
   42: 'a repartitioned stream in a backlog',
   55: 'a repartitioned table in a backlog',
+  1020867017: 'a stream that is repartitioned twice before its join',
 }
 
 const cluster = await clusterForLaw()
