@@ -125,6 +125,8 @@ export function sortedFormat<K>(format: Format<K>): Format<K> {
 
 /** Converts bytes to a string for use as a map key. */
 export function latin1(bytes: Uint8Array): string {
+  // For a short key, a buffer would cost more than the conversion.
+  if (bytes.length <= 32) return Reflect.apply(String.fromCharCode, null, bytes) as string
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
 }
 

@@ -66,8 +66,9 @@ export class MergedWatermark extends InputWatermark {
     highest.update(clock, unread)
     let slowest = Infinity
     this.idleAt = highest.idleAt
-    for (const [at, { time, idleAt }] of this.partitions.entries()) {
-      if (idleAt > clock.now || this.unread[at] === true) slowest = Math.min(slowest, time)
+    let at = 0
+    for (const { time, idleAt } of this.partitions) {
+      if (this.unread[at++] === true || idleAt > clock.now) slowest = Math.min(slowest, time)
       if (idleAt > clock.now) this.idleAt = Math.min(this.idleAt, idleAt)
     }
     if (slowest < Infinity) this.time = Math.max(this.time, slowest)

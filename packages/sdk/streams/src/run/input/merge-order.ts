@@ -1,7 +1,6 @@
 // Merges the partitions of a topic so that each partition keeps its order, and a key's records in different partitions
 // follow their timestamps. Comparing the next records is not enough, because producers leave partitions unsorted: with
 // [x at 5, k at 0] and [k at 2], the lowest next record is the newer one of k.
-import { getOrInsert } from '@millrace/base'
 import type { ConsumedRecord } from '@millrace/client'
 import type { SourceNode } from '../../graph/node.ts'
 import type { Topology } from '../../graph/topology.ts'
@@ -20,17 +19,17 @@ interface Entry {
   /** How much of the partition was added before this record. */
   readonly position: number
   /** For each partition that has the key, its next record there. All entries of a key share the list. */
-  readonly rivals: Entry[]
+  rivals: Entry[]
   readonly key: string | null
-  next: Entry | undefined
-  nextOfKey: Entry | undefined
+  next: Entry | null
+  nextOfKey: Entry | null
   /** The last record of the key in the partition. It is valid while this entry is in `rivals`. */
-  lastOfKey: Entry | undefined
+  lastOfKey: Entry | null
 }
 
 interface Queue {
-  first: Entry | undefined
-  last: Entry | undefined
+  first: Entry | null
+  last: Entry | null
   /** How much of the partition was added. */
   position: number
   /** The fetched batches from that of `first` on, with the records of all tasks. */
@@ -64,12 +63,7 @@ export class MergeOrder {
 
   constructor({ nodes }: Pick<Topology, 'nodes'>, topic: string, partitions: number) {
     this.source = nodes.find((node) => node.kind === 'source' && node.topic === topic) as SourceNode
-    this.queues = Array.from({ length: partitions }, () => ({
-      first: undefined,
-      last: undefined,
-      position: 0,
-      fetched: [],
-    }))
+    this.queues = Array.from({ length: partitions }, () => ({ first: null, last: null, position: 0, fetched: [] }))
     this.lookaheadBytes = Math.min(LOOKAHEAD_BYTES.partition, LOOKAHEAD_BYTES.topic / partitions)
   }
 
@@ -82,27 +76,23 @@ export class MergeOrder {
   add(records: readonly ConsumedRecord[], keys: readonly (Uint8Array | null)[], batch = withSize(records)): void {
     const queue = this.queues[(records[0] as ConsumedRecord).partition] as Queue
     queue.fetched.push(batch.records)
-    for (const [at, record] of records.entries()) {
-      const key = keys[at] ? latin1(keys[at]) : null
-      const rivals = key === null ? [] : getOrInsert(this.keys, key, () => [])
+    for (let at = 0; at < records.length; at++) {
+      const [record, bytes] = [records[at] as ConsumedRecord, keys[at]]
+      const key = bytes ? latin1(bytes) : null
+      const known = key === null ? undefined : this.keys.get(key)
+      const own = known?.find((rival) => rival.record.partition === record.partition)
       const { position } = queue
-      const entry: Entry = {
-        record,
-        position,
-        rivals,
-        key,
-        next: undefined,
-        nextOfKey: undefined,
-        lastOfKey: undefined,
-      }
-      const own = rivals.find((rival) => rival.record.partition === record.partition)
-      if (own === undefined) rivals.push(entry)
+      const entry: Entry = { record, position, rivals: known ?? [], key, next: null, nextOfKey: null, lastOfKey: null }
+      if (known === undefined) {
+        entry.rivals = [entry]
+        if (key !== null) this.keys.set(key, entry.rivals)
+      } else if (own === undefined) known.push(entry)
       else {
         const last = own.lastOfKey ?? own
         last.nextOfKey = entry
         own.lastOfKey = entry
       }
-      if (queue.last === undefined) queue.first = entry
+      if (queue.last === null) queue.first = entry
       else queue.last.next = entry
       queue.last = entry
       if (!isForeign(record)) this.ownCount++
@@ -118,7 +108,7 @@ export class MergeOrder {
   /** Whether enough of a partition is fetched to choose a record without seeing the rest of it. */
   isFull(partition: number): boolean {
     const { first, position } = this.queues[partition] as Queue
-    return first !== undefined && position - first.position >= this.lookaheadBytes
+    return first !== null && position - first.position >= this.lookaheadBytes
   }
 
   /**
@@ -130,7 +120,7 @@ export class MergeOrder {
     let bestTime = Infinity
     let isBestFree = false
     for (const { first: entry } of this.queues) {
-      if (entry === undefined) continue
+      if (entry === null) continue
       const { record, rivals } = entry
       const timestamp = isForeign(record) ? -Infinity : this.timestampOf(record)
       // A timestamp far in the future would block the rest of its partition.
@@ -152,8 +142,8 @@ export class MergeOrder {
     if (!isForeign(entry.record)) this.ownCount--
     if (entry.record.offset === queue.fetched[0]?.at(-1)?.offset) queue.fetched.shift()
     queue.first = next
-    if (next === undefined) queue.last = undefined
-    if (nextOfKey !== undefined) {
+    if (next === null) queue.last = null
+    if (nextOfKey !== null) {
       nextOfKey.lastOfKey = entry.lastOfKey
       rivals[rivals.indexOf(entry)] = nextOfKey
     } else if (rivals.length > 1) rivals.splice(rivals.indexOf(entry), 1)
@@ -170,7 +160,7 @@ export class MergeOrder {
     const queue = this.queues[partition] as Queue
     if (queue.median === undefined || offset >= queue.median.until) {
       const behind = ([] as ConsumedRecord[]).concat(...queue.fetched).filter((other) => other.offset > offset)
-      const sorted = behind.map((other) => other.timestamp).toSorted((a, b) => a - b)
+      const sorted = new Float64Array(behind.map((other) => other.timestamp)).toSorted()
       queue.median = {
         timestamp: sorted[behind.length >> 1] ?? Infinity,
         until: behind[behind.length >> 2]?.offset ?? 0,
