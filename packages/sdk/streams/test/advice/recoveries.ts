@@ -193,9 +193,7 @@ export const FAILURES: Readonly<Record<string, Failure>> = {
     },
     advice: {
       'Undelete it.': (site) => site.admin.undeleteTopic(REPARTITION).then(() => site.run(rekeyed())),
-      'To continue without its records, create it with X partitions, and run "millrace group reset-offsets': async (
-        site,
-      ) => {
+      'To continue without its records, create it with X partitions, and run': async (site) => {
         await site.admin.createTopic({ name: REPARTITION, partitions: 1 })
         await site.setOffsets({ [REPARTITION]: 0 })
         await site.run(rekeyed())
