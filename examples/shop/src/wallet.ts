@@ -81,6 +81,8 @@ function rethrowWithScope(cause: Error & { readonly code?: string }): never {
 }
 
 const server = createServer((request, response) => {
+  // A client that reuses its connection would keep a closing server open.
+  if (!server.listening) response.setHeader('connection', 'close')
   const probe = request.url?.slice(1)
   if (probe === 'live' || probe === 'ready') {
     const problem = [consumer.health(), outbox.health()].find((health) => !health[probe])
