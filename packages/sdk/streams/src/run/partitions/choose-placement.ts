@@ -92,8 +92,10 @@ async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
       role === 'repartition' ? !counts.has(topic) : !partitioner && !placementOf(stored, topic)?.partitioner,
     )
     const isJoined = isFree && inputs.some(({ topic }) => feedsLookup(topology, topic))
+    // Without state, keys are hashed as bytes, so a new key schema would move a key to another task.
+    const hasSchemas = isFree && group.steps.length === 0 && inputs.some(({ key }) => key.schemaIds !== undefined)
     const limit = Math.min(
-      (isOrdered || isJoined) && !changelogs.some((topic) => sizes.has(topic)) ? 1 : Infinity,
+      (isOrdered || isJoined || hasSchemas) && !changelogs.some((topic) => sizes.has(topic)) ? 1 : Infinity,
       ...[...topicsOf(group), ...changelogs].flatMap((own) => counts.get(own) ?? sizes.get(own) ?? []),
     )
     const members = placedSources(topology, group, limit).map((source) => ({

@@ -10,6 +10,7 @@ const FOUND = {
   35: 'a skipped record',
   42: 'a repartitioned stream in a backlog',
   55: 'a repartitioned table in a backlog',
+  1511368732: 'a new key schema in the backlog before a repartition topic',
   1020867017: 'a stream that is repartitioned twice before its join',
 }
 
