@@ -156,6 +156,8 @@ it.each([
 ] as const)('declares %s only once the tasks are at the same offsets', async (partitioner, producers) => {
   await using cluster = await startCluster({ topics })
   const failure = Promise.withResolvers<never>()
+  // The task of the stuck key may not have begun to wait when the promise rejects.
+  failure.promise.catch(() => undefined)
   const version = (declared: { partitioner?: Partitioner }, stuck = ''): App => {
     const app = streams('app')
     const events = app.stream('events', { value: text, ...declared })
