@@ -9,7 +9,6 @@ import type { OutputRecord } from '../../task/task-options.ts'
 import type { Task } from '../../task/task.ts'
 import { NO_LIMITS, ownTime, rejectionReason, type TopicLimits, withAnyTime } from '../../task/topic-limits.ts'
 import type { WrittenTopics } from '../commit/written-topics.ts'
-import type { PartitionCounts } from '../partitions/counts.ts'
 
 /** Returns the sources from which rows reach the last nodes, through any repartition topics, in topological order. */
 function sourcesOf(nodes: readonly Node[], last: readonly Node[]): SourceNode[] {
@@ -60,7 +59,7 @@ export function feedsLookup(topology: Topology, topic: string): boolean {
 interface LookupOrderDeps {
   readonly topology: Topology
   readonly subTopology: SubTopology
-  readonly counts: PartitionCounts
+  readonly counts: ReadonlyMap<string, number>
   readonly written: Pick<WrittenTopics, 'limits'>
   readonly now: () => number
   readonly task: Pick<Task, 'eventTimes'>
