@@ -13,6 +13,8 @@ export type Outcome =
    * `version` is the stored version, or 0 if the server does not report it.
    */
   | { readonly kind: 'outdated'; readonly version: bigint }
+  /** Somebody has changed the document since its state was read. */
+  | { readonly kind: 'changed' }
   /** The server rejects this document. */
   | { readonly kind: 'refused'; readonly error: Error }
   /** The server could not take the change now, so it must be retried. */
@@ -26,6 +28,9 @@ interface Item {
 /** The result of reading a stored document. `_source` is absent if the document does not exist. */
 interface Found {
   readonly _source?: Document
+  readonly found?: boolean
+  readonly _seq_no?: number
+  readonly _primary_term?: number
   readonly error?: unknown
 }
 
@@ -34,6 +39,8 @@ type Line = readonly [change: Change, text: string]
 const STORED: Outcome = { kind: 'stored' }
 /** Errors caused by a transient state of the index, although their status is 403 or 404. */
 const INDEX_ERRORS = /^(cluster_block|index_not_found|index_closed)/
+/** Errors of a read that last: the user may only write, or an alias has several indices. */
+const UNREADABLE = /security_exception|illegal_argument/
 
 /** Writes changes of different documents with the bulk API. */
 export class BulkWriter {
@@ -43,6 +50,30 @@ export class BulkWriter {
   constructor(server: SearchServer, context: SinkContext<Config>) {
     this.server = server
     this.context = context
+  }
+
+  /**
+   * Reads the state of the documents that are changed conditionally. If a request reaches the server late, after a
+   * timeout or a process pause, its documents have another state by then, and the server rejects it.
+   */
+  async readStates(changes: readonly Change[]): Promise<readonly Change[]> {
+    const reads = changes.filter(({ isConditional }) => isConditional)
+    if (reads.length === 0) return changes
+    const docs = reads.map(({ target, id }) => ({ _index: target.name, _id: id, _source: false }))
+    const response = await this.server.request('POST', '/_mget', JSON.stringify({ docs }))
+    const answers = (response.body as { readonly docs?: readonly Found[] }).docs ?? []
+    const states = new Map(reads.map((change, at) => [change, answers[at] ?? {}]))
+    return changes.map((change) => {
+      if (change.isConditional !== true) return change
+      const { found, _seq_no: sequence = -1, _primary_term: term = 0, error } = states.get(change) ?? {}
+      if (found === false) return { ...change, expected: null }
+      if (sequence >= 0) return { ...change, expected: { if_seq_no: sequence, if_primary_term: term } }
+      const reason = failureReason(error === undefined ? response : { ...response, body: { error } })
+      const text = `the documents of ${change.target.name} cannot be read: ${reason}`
+      if (response.status >= 500 || (error !== undefined && !UNREADABLE.test(reason))) throw new ClusterBusyError(text)
+      this.context.status(`storing records; warning: a delayed request can overwrite newer fields, because ${text}`)
+      return change
+    })
   }
 
   /**
@@ -81,7 +112,9 @@ export class BulkWriter {
    */
   async write(changes: readonly Change[], maxRequests: number): Promise<ReadonlyMap<Change, Outcome>> {
     const outcomes = new Map<Change, Outcome>()
-    const batches = this.splitIntoBatches(changes)
+    // No condition can say that a document is missing, so a delete of one is not sent.
+    for (const change of changes) if (change.action === 'delete' && change.expected === null) outcomes.set(change, STORED)
+    const batches = this.splitIntoBatches(changes.filter((change) => !outcomes.has(change)))
     let busy: Error | null = null
     const sendAll = async (): Promise<void> => {
       for (let batch = batches.shift(); batch !== undefined; batch = batches.shift())
@@ -137,16 +170,21 @@ export class BulkWriter {
   }
 }
 
-function formatAction({ target, id, action, document, version }: Change): string {
+function formatAction({ target, id, action: wanted, document, version, expected }: Change): string {
+  const action = expected === null ? 'create' : wanted
+  // Different records can have the same timestamp version, so it must exceed the stored one.
+  const versionType = version?.from === 'timestamps' ? 'external' : 'external_gte'
   const metadata = {
     _index: target.name,
     ...(id !== null && { _id: id }),
-    ...(version !== null && { version: rawNumber(String(version.number)), version_type: 'external_gte' }),
-    ...(action === 'update' && { retry_on_conflict: 5 }),
+    ...(version !== null && { version: rawNumber(String(version.number)), version_type: versionType }),
+    ...(expected ?? (action === 'update' && { retry_on_conflict: 5 })),
   }
   const actionLine = `${JSON.stringify({ [action]: metadata })}\n`
   if (action === 'delete') return actionLine
-  return `${actionLine}${JSON.stringify(action === 'update' ? { doc: document, doc_as_upsert: true } : document)}\n`
+  // Even an update without an effect must change the state, which fences earlier requests.
+  const update = { doc: document, ...(expected === undefined ? { doc_as_upsert: true } : { detect_noop: false }) }
+  return `${actionLine}${JSON.stringify(action === 'update' ? update : document)}\n`
 }
 
 function responseItem({ body }: SearchResponse, at: number): Item {
@@ -167,8 +205,9 @@ function requestOutcome(response: SearchResponse): Outcome {
   throw new ClusterBusyError(failureReason(response))
 }
 
-function toOutcome({ action, target, id }: Change, { status, error }: Item): Outcome {
+function toOutcome({ action, target, id, expected }: Change, { status, error }: Item): Outcome {
   if (error === undefined) return STORED
+  if (expected !== undefined && (status === 409 || error.type === 'document_missing_exception')) return { kind: 'changed' }
   if (status === 409 && action !== 'update')
     return { kind: 'outdated', version: BigInt(/current version \[(\d+)\]/.exec(error.reason)?.[1] ?? 0) }
   const reason = [error.reason, error.caused_by?.reason].filter((part) => part !== undefined).join(': ')

@@ -29,6 +29,15 @@ export interface Change {
    * unconditionally.
    */
   readonly version: Version | null
+  /** Whether the change applies only to the state that was read just before it. Partial updates have no versions. */
+  readonly isConditional?: boolean
+  /** That state, or null if the document did not exist. Absent if it could not be read. */
+  readonly expected?: DocumentState | null
+}
+
+export interface DocumentState {
+  readonly if_seq_no: number
+  readonly if_primary_term: number
 }
 
 /** Identifies a document. */
@@ -120,7 +129,7 @@ export class Changes {
   async fromRecord(record: SinkRecord): Promise<Change | null> {
     const target = this.deps.targets.of(record.topic)
     const isKeyed = this.isKeyed(target, record.topic)
-    const parts = { target, records: [record] }
+    const parts = { target, records: [record], isConditional: isKeyed && this.config['write.method'] === 'upsert' }
     if (isTombstone(record)) {
       if (!this.deletes(record)) return null
       if (!isKeyed || record.key.value === null) throw new KeylessTombstoneError()

@@ -1,4 +1,3 @@
-import { getOrInsert } from '@millrace/base'
 import type { SinkContext, SinkRecord, TopicPartition } from '@millrace/connect'
 import { BulkWriter, type Outcome } from './bulk.ts'
 import {
@@ -17,7 +16,7 @@ import { isNewKeyHalf, joinKeyChanges, lostFieldsError } from './key-changes.ts'
 import { OffsetIds } from './offset-ids.ts'
 import { SearchServer } from './search-server.ts'
 import { Targets } from './targets.ts'
-import { MIN_TIMESTAMP, versionAfter, Versions } from './versions.ts'
+import { MIN_TIMESTAMP, versionAbove, versionAfter, Versions } from './versions.ts'
 
 /**
  * Writes the records of a task. A record is skipped if a later one overwrites it completely. Each document then usually
@@ -85,8 +84,8 @@ export class RecordWriter {
   private async writeOnce(records: readonly SinkRecord[]): Promise<void> {
     this.indices.expire()
     const wanted = await this.toChanges(records)
-    if (!(await this.versions.confirm()) || (await this.switchesVersions(wanted))) return
-    const changes = await this.bulk.complete(this.nextRound(wanted))
+    if (!(await this.versions.confirm())) return
+    const changes = await this.bulk.complete(await this.bulk.readStates(this.nextRound(wanted)))
     const paths = changes.filter(({ id }) => id !== null).map(documentPath)
     const maxRequests = new Set(paths).size < paths.length ? 1 : this.context.config['max.in.flight.requests']
     const outcomes = await this.bulk.write(changes, maxRequests)
@@ -122,20 +121,6 @@ export class RecordWriter {
   }
 
   /**
-   * Switches an index to timestamp-based document versions if one document has records in two partitions, whose offsets
-   * cannot be compared. Resolves with whether it switched.
-   */
-  private async switchesVersions(changes: readonly Change[]): Promise<boolean> {
-    const sources = new Map<string, TopicPartition | undefined>()
-    const moved = changes.find((change) => {
-      const source = change.records[0]?.source
-      return change.version?.from === 'offsets' && getOrInsert(sources, documentPath(change), () => source) !== source
-    })
-    if (moved !== undefined) await this.versions.useTimestamps(moved.target)
-    return moved !== undefined
-  }
-
-  /**
    * Returns the changes that can be sent now. Changes to the same document are merged, unless the document is listed in
    * `single`.
    */
@@ -154,8 +139,9 @@ export class RecordWriter {
         changes[at] = merged
         continue
       }
-      // If this change copies fields from a stored document, earlier changes to that document must be written first.
-      const mustWait = paths.some((docPath) => waiting.has(docPath) || (needsFields(change) && lastIndex.has(docPath)))
+      // If this change depends on a stored document, earlier changes to that document must be written first.
+      const reads = change.isConditional === true || needsFields(change)
+      const mustWait = paths.some((docPath) => waiting.has(docPath) || (reads && lastIndex.has(docPath)))
       // The old document of a key change must stay until the new one is stored.
       if (mustWait || change.origins !== undefined) for (const docPath of paths) waiting.add(docPath)
       if (mustWait) continue
@@ -170,7 +156,7 @@ export class RecordWriter {
       const change = await this.changes.fromRecord(record)
       const current = this.conflicts.get(record)
       if (change === null || change.version === null || current === undefined) return change
-      return { ...change, version: versionAfter(change.version, current) ?? change.version }
+      return { ...change, version: versionAbove(change.version, current) }
     } catch (error) {
       if (!(error instanceof InvalidRecordError)) throw error
       const isSkipped = error instanceof KeylessTombstoneError || this.context.config['drop.invalid.message']
@@ -184,6 +170,7 @@ export class RecordWriter {
     const { records, origins, kept } = change
     const record = records[0] as SinkRecord
     const mode = this.context.config['behavior.on.malformed.documents']
+    if (outcome.kind === 'changed') return false
     if (outcome.kind === 'outdated') {
       if (!(await this.isOutdated(change, outcome.version))) return false
       this.outdated.count += records.length
@@ -208,7 +195,7 @@ export class RecordWriter {
   private async isOutdated({ records, target, version }: Change, current: bigint): Promise<boolean> {
     if (version === null) return true
     if (version.from !== 'offsets') {
-      if (current <= version.number || versionAfter(version, current) === null) return true
+      if (version.from === 'header' || current < version.number || versionAfter(version, current) === null) return true
       for (const record of records) this.conflicts.set(record, current)
       return false
     }
@@ -217,8 +204,7 @@ export class RecordWriter {
     // Switch the index to timestamp-based versions if offsets cannot order these records, or if the stored version is
     // already a timestamp. A copied index can have such versions unexpectedly, because copying preserves document
     // versions but not `_meta`.
-    if (isTruncated || current >= MIN_TIMESTAMP || !(await this.hasOnePartition(topic)))
-      await this.versions.useTimestamps(target)
+    if (isTruncated || current >= MIN_TIMESTAMP) await this.versions.useTimestamps(target)
     // The record is really outdated only if the index's versions are offsets of this very topic. They could instead
     // come from a deleted topic of the same name.
     return (await this.versions.versionKind(target, topic)) === 'offsets'

@@ -57,11 +57,17 @@ export function versionAfter(version: Version, current: bigint): Version | null 
   return number / PARTITION_TAGS === current / PARTITION_TAGS ? { from, number: number + PARTITION_TAGS } : null
 }
 
+/** Like `versionAfter`, for a record that the server has rejected because of the stored version. */
+export function versionAbove(version: Version, current: bigint): Version {
+  const after = versionAfter(version, current) ?? version
+  return after.from === 'timestamps' && after.number === current ? { ...after, number: current + PARTITION_TAGS } : after
+}
+
 /**
  * Decides whether an index uses offsets or timestamps as document versions.
  *
  * Offsets are comparable only within a partition, and a new key type or partitioner can move a key to another
- * partition. A new index therefore uses offsets only if its topic has a single partition. That topic is recorded in the
+ * partition. An index therefore uses offsets only if its topic has a single partition. That topic is recorded in the
  * index's `_meta`.
  *
  * The index permanently switches to timestamps if the topic changes, the cluster is restored, or a second topic writes
@@ -95,10 +101,10 @@ export class Versions {
 
   async versionKind(target: Target, topic: string): Promise<VersionKind> {
     const { present, hasOnePartition } = this.topics.get(topic) ?? (await this.describe(topic))
-    if (!this.timed.has(target.name)) {
+    if (hasOnePartition && !this.timed.has(target.name)) {
       const notes = this.indices.metaOf(target)
       if (allAgree(notes, present)) return 'offsets'
-      if (hasOnePartition && allAgree(notes, null) && (await this.claim(target, present))) return 'offsets'
+      if (allAgree(notes, null) && (await this.claim(target, present))) return 'offsets'
     }
     await this.useTimestamps(target)
     return TIMESTAMPS

@@ -31,6 +31,8 @@ interface ActionMetadata {
   readonly _index: string
   readonly _id?: string
   readonly version?: number
+  readonly version_type?: string
+  readonly if_seq_no?: number
 }
 
 export type Fields = Readonly<Record<string, unknown>>
@@ -48,6 +50,8 @@ export class FakeCluster implements AsyncDisposable {
   intercept: (method: string, path: string) => number | null = () => null
   /** Called for each item of a bulk request. If it returns a status or a failure, that is the item's result. */
   interceptItem: (document: Fields) => number | ItemFailure | null = () => null
+  /** The sequence number of the last write of each document. */
+  private readonly sequences = new Map<string, number>()
   private readonly deletedVersions = new Map<string, number>()
   private readonly server: Server
   private readonly scheme: string
@@ -118,10 +122,13 @@ export class FakeCluster implements AsyncDisposable {
   }
 
   private read(text: string): OtherAnswer {
-    const wanted = (JSON.parse(text) as { docs: readonly (ActionMetadata & { _source: string[] })[] }).docs
+    const wanted = (JSON.parse(text) as { docs: readonly (ActionMetadata & { _source: string[] | false })[] }).docs
     const docs = wanted.map(({ _index, _id, _source }) => {
       const found = this.documents.get(`${_index}/${_id}`)?.document as Fields | undefined
-      return found === undefined ? {} : { _source: Object.fromEntries(_source.map((name) => [name, found[name]])) }
+      if (found === undefined) return { found: false }
+      const state = { found: true, _seq_no: this.sequences.get(`${_index}/${_id}`) ?? 0, _primary_term: 1 }
+      if (_source === false) return state
+      return { ...state, _source: Object.fromEntries(_source.map((name) => [name, found[name]])) }
     })
     return { status: 200, body: { docs } }
   }
@@ -148,7 +155,7 @@ export class FakeCluster implements AsyncDisposable {
 
   private apply(
     action: string,
-    { _index, _id = String(this.documents.size), version = 0 }: ActionMetadata,
+    { _index, _id = String(this.documents.size), version = 0, version_type, if_seq_no }: ActionMetadata,
     fields: Fields,
   ): object {
     const status = this.interceptItem(fields)
@@ -161,10 +168,15 @@ export class FakeCluster implements AsyncDisposable {
     const path = `${_index}/${_id}`
     const stored = this.documents.get(path)
     const current = stored?.version ?? this.deletedVersions.get(path) ?? 0
-    if (version < current || (stored !== undefined && action === 'create')) {
+    const sequence = this.sequences.get(path) ?? 0
+    if (if_seq_no !== undefined && stored === undefined && action === 'update')
+      return { status: 404, error: { type: 'document_missing_exception', reason: `[${_id}]: document missing` } }
+    const isStale = version < current || (version_type === 'external' && version === current)
+    if (isStale || (if_seq_no ?? sequence) !== sequence || (stored !== undefined && action === 'create')) {
       const reason = `[${_id}]: version conflict, current version [${current}]`
       return { status: 409, error: { type: 'version_conflict_engine_exception', reason } }
     }
+    this.sequences.set(path, sequence + 1)
     if (action === 'delete') {
       this.documents.delete(path)
       this.deletedVersions.set(path, version)

@@ -111,3 +111,49 @@ it.concurrent.each([
     expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'new' })
   },
 )
+
+it.concurrent('skips a late record from the former partition of a key, in an index of an earlier release', async () => {
+  await using cluster = await FakeCluster.start()
+  cluster.mappings.set('orders', { _meta: { document_versions: 'offsets of topic a with 3 partitions' } })
+  const topics = { orders: { id: 'a', partitions: 3 } }
+  await using sink = await runSink(elasticsearchSink, { 'connection.url': cluster.url }, { topics })
+  await sink.put([{ ...record('orders', 5, ['key', 'new']), partition: 1, timestamp: 1_700_000_000_002 }])
+  await sink.put([{ ...record('orders', 1_001, ['key', 'late']), timestamp: 1_700_000_000_001 }])
+  expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'new' })
+})
+
+it.concurrent.each(['insert', 'upsert'])('a delayed request of write.method=%s changes nothing', async (method) => {
+  await using cluster = await FakeCluster.start()
+  const config = { 'connection.url': cluster.url, 'write.method': method }
+  await using sink = await runSink(elasticsearchSink, config, { topics: { orders: { id: 'a', partitions: 3 } } })
+  for (const [offset, value] of ['first', 'second', null, 'last'].entries()) {
+    const sent = { ...record('orders', offset, ['key', value ?? '']), timestamp: 1_700_000_000_000 }
+    await sink.put([value === null ? { ...sent, value: { schema: null, value } } : sent])
+  }
+  for (const { path, text } of cluster.written.splice(0)) {
+    await fetch(cluster.url + path, { method: 'POST', body: text })
+    expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'last' })
+  }
+})
+
+it.concurrent('upserts although another writer changes the document between the read and the write', async () => {
+  await using cluster = await FakeCluster.start()
+  await using sink = await runSink(elasticsearchSink, { 'connection.url': cluster.url, 'write.method': 'upsert' })
+  const changes = [
+    () => cluster.documents.set('orders/key', { version: 0, document: { own: 1 } }),
+    () => cluster.documents.delete('orders/key'),
+    () => cluster.documents.set('orders/key', { version: 0, document: { own: 2 } }),
+  ]
+  cluster.intercept = (_, path) => (path.includes('_bulk') && changes.shift()?.(), null)
+  await sink.put([record('orders', 0, ['key', 'new'])])
+  expect(cluster.documents.get('orders/key')?.document).toEqual({ own: 2, value: 'new' })
+})
+
+it.concurrent('upserts as a user who may not read documents', async () => {
+  await using cluster = await FakeCluster.start()
+  cluster.intercept = (_, path) => (path.includes('_mget') ? 403 : null)
+  await using sink = await runSink(elasticsearchSink, { 'connection.url': cluster.url, 'write.method': 'upsert' })
+  await sink.put([record('orders', 0, ['key', 'new'])])
+  expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'new' })
+  expect(sink.reports.statuses[0]).toMatch(/warning: a delayed request can overwrite/)
+})
