@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { cutOver } from '../src/index.ts'
+import { cutOver, failBack, listProblems, migrationState, movedTopics, moveProgress } from '../src/index.ts'
 import { ORDERS, replacing, Sites } from './sites.ts'
 
 const AT_ONCE = { topics: [], quietMs: 0 }
@@ -61,4 +61,30 @@ test('a share group with members at the source blocks the promotion until it has
   ])
   await shareGroups.alterOffsets('jobs', [{ ...ORDERS, offset: 1 }])
   expect(await cutOver(source, sites.target, AT_ONCE)).toMatchObject(PROMOTED)
+})
+
+test('the status reports the records of a producer that was idle during the promotion', async () => {
+  await using sites = await Sites.create()
+  const { source, target } = sites
+  const problems = async () => listProblems(migrationState(await moveProgress(source, target), []))
+  await sites.write('both', 'a=1')
+  await sites.link('copied')
+  await cutOver(source, target, AT_ONCE)
+  await sites.write('target', 'b=here', 'c=here')
+  expect(await problems()).toEqual([])
+  await sites.write('source', 'b=forgotten')
+  expect(await problems()).toEqual([expect.stringMatching(/^orders-0: the source has records from offset 1 on that/)])
+  await source.admin.deleteTopic('orders')
+  expect(await problems()).toEqual([])
+})
+
+test('the status does not report the producers that have moved back to the source', async () => {
+  await using sites = await Sites.create()
+  const { source, target } = sites
+  await sites.link('copied')
+  await cutOver(source, target, AT_ONCE)
+  await sites.write('target', 'a=here')
+  await failBack(sites, await movedTopics(target), { quietMs: 0 })
+  await sites.write('source', 'b=back')
+  expect(await moveProgress(source, target)).toMatchObject([{ problems: [] }])
 })

@@ -1,10 +1,12 @@
 import { estimateRecords, restoreCount } from '@millrace/base'
-import type { Client, GroupListing, MarkedOffset } from '@millrace/client'
+import { type Client, type GroupListing, isAuthorizationError, type MarkedOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
 import { GroupOrigins } from '../follow/group-origins.ts'
 import { copyableGroups, isOwn, readTargetOffsets, type TargetOffsets } from '../follow/groups.ts'
 import { readEnds, movedPartitionName, findOrigins, type PartitionEnds } from './ends.ts'
+import { returningId } from './copy-back.ts'
 import { type MovedTopic, movedTopics } from './moved-topics.ts'
+import { PartitionReaders } from './partition-readers.ts'
 
 /** The progress of a mirror topic, compared with its source. */
 export interface TopicProgress extends MovedTopic {
@@ -17,15 +19,40 @@ export interface TopicProgress extends MovedTopic {
 /** Compares the end offsets of all mirror topics with the end offsets of their source topics. */
 export async function moveProgress(source: Client | null, target: Client): Promise<readonly TopicProgress[]> {
   const moved = await movedTopics(target)
-  const copied = moved.filter(({ isPromoted }) => !isPromoted)
-  const found = source === null ? null : await readEnds(source, target, copied)
+  const found = source === null ? null : await readEnds(source, target, moved)
   const byTopic = Map.groupBy(found?.ends ?? [], ({ topic }) => topic)
-  return moved.map((topic) => {
+  using readers = source === null ? null : new PartitionReaders(source, target)
+  const progress: TopicProgress[] = []
+  for (const topic of moved) {
     const [ends, orphan] = [byTopic.get(topic), found?.orphans.get(topic)]
     const problems = orphan === undefined ? (ends ?? []).flatMap(lossAtSource) : [`${topic.name}: ${orphan}`]
     const restores = restoreCount(source?.cachedMetadata(topic.source))
-    return { ...topic, missing: topic.isPromoted ? 0 : countMissing(ends, restores), problems }
-  })
+    if (!topic.isPromoted) progress.push({ ...topic, missing: countMissing(ends, restores), problems })
+    else progress.push({ ...topic, missing: 0, problems: readers === null ? [] : await findStrays(readers, ends ?? []) })
+  }
+  return progress
+}
+
+/** Reports the partitions of a promoted topic whose source has received other records, unless it was rolled back. */
+async function findStrays(readers: PartitionReaders, all: readonly PartitionEnds[]): Promise<readonly string[]> {
+  const problems: string[] = []
+  for (const ends of all) {
+    const { source, own } = ends
+    const promotedAt = ends.topic.promotedAt[ends.partition] ?? null
+    if (promotedAt === null || source === null || own === null || source <= promotedAt) continue
+    try {
+      const first = await readers.source(ends).recordAt(promotedAt)
+      if (first !== 'deleted' && first?.producerId === returningId(ends)) return []
+      // A promotion without the source stores its offsets while records may still be copied.
+      if (source <= own && (await readers.agreeBefore(ends, source))) continue
+    } catch (error) {
+      if (!isAuthorizationError(error)) throw error
+    }
+    problems.push(
+      `${movedPartitionName(ends)}: the source has records from offset ${promotedAt} on that are missing here: move their producer, and send them again. After a rollback, delete this topic`,
+    )
+  }
+  return problems
 }
 
 function lossAtSource(ends: PartitionEnds): readonly string[] {
