@@ -136,6 +136,28 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
     expect(await ids(run, 2)).toEqual([3, 4])
   })
 
+  it.for(MODES)('does not wait for a transaction without a metadata lock, in the mode %s', async (mode, { skip }) => {
+    skip(name !== 'mysql', 'only MySQL instruments metadata locks by default')
+    const other = await connect()
+    await other.execute(`BEGIN; SELECT * FROM orders; ${ELSEWHERE}`)
+    await database.query(INSERT)
+    await using run = await runSource(jdbcSource, settings(mode, null))
+    expect(await ids(run, 2)).toEqual([1, 2])
+    await other.execute(INSERT)
+    await database.query(INSERT)
+    await expect.poll(() => run.reports.statuses[0]).toContain('rows wait for the transaction')
+    await other.execute('COMMIT')
+    expect(await ids(run, 2)).toEqual([3, 4])
+  })
+
+  it('does not wait for a backup', async ({ skip }) => {
+    skip(!isPostgres, 'InnoDB does not list read-only transactions')
+    await (await connect()).execute("SET application_name = 'pg_dump'; BEGIN READ ONLY; SELECT * FROM orders")
+    await database.query(INSERT)
+    await using run = await runSource(jdbcSource, settings('timestamp'))
+    expect(await ids(run, 2)).toEqual([1, 2])
+  })
+
   it.for([
     ['its own sequence', 'orders_id_seq', 'SELECT 1'],
     ['a sequence of no table', 'shared', 'CREATE SEQUENCE shared START 2'],

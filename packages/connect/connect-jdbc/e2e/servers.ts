@@ -5,6 +5,7 @@ import { Client } from 'pg'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { jdbcSink } from '../src/index.ts'
 import { describeBatches } from '../test/suites/batch-suite.ts'
+import { describeKeys } from '../test/suites/key-suite.ts'
 import { describeMigrations } from '../test/suites/migration-suite.ts'
 import { describeOrder } from '../test/suites/order-suite.ts'
 import { keyed, type TestDatabase, struct, TEXT } from '../test/suites/place.ts'
@@ -47,6 +48,7 @@ export function useServer(name: Name, ...statements: readonly string[]): ServerD
   describeProofs(shared, 3)
   describeFaults(database, name)
   describeMigrations(shared)
+  describeKeys(shared)
   describeSource(shared)
   describeRandomCounters(database, name === 'postgres')
   describeRandomSource(database, name === 'postgres')

@@ -76,6 +76,61 @@ it('a sink rejects an update or delete without a key if no row has its old value
   expect([rows(), run.rejected.map(({ record }) => record.offset)]).toEqual(['1a', [0, 1]])
 })
 
+it('a sink rejects an update without a key that lacks the old values', async () => {
+  const { url, rows } = openFile("CREATE TABLE users (id INTEGER, name TEXT); INSERT INTO users VALUES (1, 'a')")
+  await using run = await runSink(jdbcSink, { 'connection.url': url })
+  await run.put([{ topic: 'users', value: event('u', null, { id: 1, name: 'b' }).value }])
+  expect([rows(), run.rejected.length]).toEqual(['1a', 1])
+})
+
+it('a sink keeps the large value that an update without a key omits', async () => {
+  const { url, rows } = openFile("CREATE TABLE users (id INTEGER, name TEXT); INSERT INTO users VALUES (1, 'a')")
+  await using run = await runSink(jdbcSink, { 'connection.url': url })
+  const { value } = event('u', { id: 1, name: 'a' }, { id: 2, name: '__debezium_unavailable_value' })
+  await run.put([{ topic: 'users', value }])
+  expect(rows()).toBe('2a')
+})
+
+/** A change of a table without a key, at a position of PostgreSQL's WAL. */
+function logged(lsn: number, before: Row, after: Row): RecordToPut {
+  const source = { sequence: `["1","${lsn}"]`, lsn, txId: 7, ts_ms: 1_000 }
+  const op = before === null ? 'c' : after === null ? 'd' : 'u'
+  return { topic: 'users', value: { schema: null, value: { op, before, after, source } } }
+}
+
+const [A, B] = [
+  { id: 1, name: 'a' },
+  { id: 2, name: 'b' },
+]
+const [FIRST, COPIED, DELETED] = [logged(10, null, A), logged(20, null, B), logged(30, B, null)]
+
+it.each([
+  ['the equal rows of a COPY', [FIRST, COPIED, COPIED], '1a 2b 2b'],
+  ['inserts that are repeated', [FIRST, COPIED, FIRST, COPIED], '1a 2b'],
+  ['a COPY that is repeated and continued', [FIRST, COPIED, FIRST, COPIED, COPIED], '1a 2b 2b'],
+  ['a repetition that is repeated', [FIRST, COPIED, COPIED, FIRST, COPIED, FIRST, COPIED, COPIED], '1a 2b 2b'],
+  ['a delete that is repeated', [FIRST, COPIED, COPIED, DELETED, DELETED], '1a 2b'],
+])('a sink stores %s once, in a table without a key', async (_, records, expected) => {
+  const { url, rows } = openFile('CREATE TABLE users (id INTEGER, name TEXT)')
+  for (const [offset, record] of records.entries()) {
+    await using run = await runSink(jdbcSink, { 'connection.url': url })
+    await run.put([{ ...record, offset }])
+    expect(run.rejected).toEqual([])
+  }
+  expect(rows()).toBe(expected)
+})
+
+it.each<[string, Properties, boolean]>([
+  ['that the task has written', { 'topics.regex': '.*' }, true],
+  ['that the connector lists', { topics: 'east,west' }, false],
+])('a sink does not truncate the rows of another topic %s', async (_, settings, isWritten) => {
+  const { url, rows } = openFile(`${USERS}; INSERT INTO users VALUES (1, 'a')`)
+  await using run = await runSink(jdbcSink, { 'connection.url': url, 'table.name.format': 'users', ...settings })
+  if (isWritten) await run.put([{ ...event('c', null, A), topic: 'west' }])
+  await run.put([{ ...event('t', null, null), topic: 'east' }])
+  expect([rows(), run.rejected.length]).toEqual(['1a', 1])
+})
+
 it('a sink refuses two fields for one column, and two topics for one table', async () => {
   const { url } = openFile(`${USERS}; CREATE TABLE a_b (id INTEGER)`)
   const settings = { 'connector.class': 'io.debezium.connector.jdbc.JdbcSinkConnector', 'connection.url': url }

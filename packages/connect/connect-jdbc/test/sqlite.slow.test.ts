@@ -6,6 +6,7 @@ import { runSink, runSource } from '@millrace/connect'
 import { expect, it, vi } from 'vitest'
 import { jdbcSink, jdbcSource } from '../src/index.ts'
 import { describeBatches } from './suites/batch-suite.ts'
+import { describeKeys } from './suites/key-suite.ts'
 import { Shop } from './suites/shop.ts'
 import { describeMigrations } from './suites/migration-suite.ts'
 import { describeOrder } from './suites/order-suite.ts'
@@ -44,6 +45,7 @@ describeBatches(openFile, 12)
 describeDuplicates(openFile)
 describeProofs(openFile, 12)
 describeMigrations(openFile)
+describeKeys(openFile)
 describeSource(openFile)
 
 it('stores the other records once when a trigger undoes the whole transaction', async () => {

@@ -115,6 +115,21 @@ export interface Constraints {
   readonly hasSecondUniqueIndex: boolean
   /** The foreign keys from and to the table. */
   readonly references: readonly Reference[]
+  /** Null if the sink must not change the key: the table is a view, or has a primary key that no record provides. */
+  readonly indexes: readonly Index[] | null
+}
+
+export interface Index {
+  readonly name: string
+  readonly kind: 'primary' | 'unique' | 'plain'
+  readonly columns: readonly string[]
+}
+
+export interface KeyReplacement {
+  /** The primary key to drop. Its columns become nullable. */
+  readonly primary: Index | null
+  /** The ordinary indexes to create. */
+  readonly indexes: readonly { readonly name: string; readonly columns: readonly Column[] }[]
 }
 
 /** One column of a foreign key. The table names are unqualified, so they may also match tables in other schemas. */
@@ -188,6 +203,9 @@ export interface Database {
    * type.
    */
   widenSql(table: TableName, column: Column, wider: WiderType): Promise<string | null>
+  renameColumn(table: TableName, from: string, to: string): Promise<void>
+  /** Replaces a primary key with ordinary indexes, atomically. */
+  replaceKey(table: TableName, replacement: KeyReplacement): Promise<void>
   /**
    * Whether the error is a foreign key or unique index violation. Such a row may succeed after other rows have changed.
    */
@@ -323,6 +341,18 @@ export function explainValueError(error: Error, columns: readonly Column[]): voi
 
 export function tableSql(database: Pick<Database, 'quote'>, { schema, name }: TableName): string {
   return schema === null ? database.quote(name) : `${database.quote(schema)}.${database.quote(name)}`
+}
+
+/** Returns the standard statements that create the indexes of a `KeyReplacement`. */
+export function indexesSql(database: Database, table: TableName, { indexes }: KeyReplacement): readonly string[] {
+  return indexes.map(({ name, columns }) => {
+    const names = columns.map((column) => database.quote(column.name))
+    return `CREATE INDEX ${database.quote(name)} ON ${tableSql(database, table)} (${names.join()})`
+  })
+}
+
+export function renameSql(database: Database, table: TableName, names: readonly [string, string]): string {
+  return `ALTER TABLE ${tableSql(database, table)} RENAME COLUMN ${names.map((name) => database.quote(name)).join(' TO ')}`
 }
 
 export function fromSql(database: Pick<Database, 'quote'>, selection: Selection): string {

@@ -1,5 +1,5 @@
 import mysql from 'mysql2'
-import { type Constraints, IDENTITY_PARTITIONS, type TableName, type WiderType } from './database.ts'
+import { type Column, type Constraints, IDENTITY_PARTITIONS, type Index, type KeyReplacement, type TableName, type WiderType } from './database.ts'
 import { classifyError } from './mysql-errors.ts'
 
 type Rows = readonly (readonly (Buffer | null)[])[]
@@ -33,6 +33,19 @@ export function dependenciesSql(table: TableName): string {
     UNION ALL SELECT NULL, NULL, NULL FROM information_schema.triggers WHERE ${isNamed('event_object_schema', 'event_object_table', table)}`
 }
 
+/**
+ * Selects the connections whose transactions have used other tables, but have not written to this one. A writer holds a
+ * metadata lock on its table until it commits. A connection without any such lock may just not be instrumented. Writes
+ * do not lock a view, so nothing is selected for one.
+ */
+export function connectionsElsewhereSql({ schema, name }: TableName): string {
+  const isWriter = `LOWER(object_name) = LOWER(${mysql.escape(name)}) AND lock_type <> 'SHARED_READ'`
+  return `SELECT processlist_id FROM performance_schema.threads JOIN performance_schema.metadata_locks ON owner_thread_id = thread_id
+    WHERE object_type = 'TABLE' AND instrumented = 'YES' AND EXISTS (
+      SELECT 1 FROM information_schema.tables WHERE ${isNamed('table_schema', 'table_name', { schema, name })} AND table_type = 'BASE TABLE')
+    GROUP BY processlist_id HAVING NOT MAX(${isWriter})`
+}
+
 /** Combines the results of `SHOW CREATE TABLE` and `dependenciesSql`. */
 export function toConstraints(definition: string, dependencies: readonly (readonly (Buffer | null)[])[]): Constraints {
   const references = dependencies
@@ -42,7 +55,41 @@ export function toConstraints(definition: string, dependencies: readonly (readon
     hasUnknownEffects: !definition.startsWith('CREATE TABLE') || references.length < dependencies.length,
     hasSecondUniqueIndex: (definition.match(/^\s*(?:PRIMARY|UNIQUE) KEY/gm) ?? []).length > 1,
     references,
+    indexes: definition.startsWith('CREATE TABLE') ? parseIndexes(definition) : null,
   }
+}
+
+const NAME = /`(?:[^`]|``)+`/g
+const INDEX = /^ +(PRIMARY |UNIQUE |)KEY (?:`((?:[^`]|``)+)` )?\((.*)\)/gm
+
+function parseIndexes(definition: string): Constraints['indexes'] {
+  const indexes = Array.from(definition.matchAll(INDEX), ([, kind, name = 'PRIMARY', parts = '']): Index => ({
+    name,
+    kind: kind === '' ? 'plain' : kind === 'UNIQUE ' ? 'unique' : 'primary',
+    columns: (parts.match(NAME) ?? []).map((quoted) => quoted.slice(1, -1).replaceAll('``', '`')),
+  }))
+  const key = indexes.find(({ kind }) => kind === 'primary')?.columns ?? []
+  return key.some((name) => /\b(DEFAULT|AUTO_INCREMENT)\b/.test(columnDefinition(definition, name))) ? null : indexes
+}
+
+/** Returns what follows a column's name in the output of `SHOW CREATE TABLE`. */
+export function columnDefinition(definition: string, name: string): string {
+  const start = `${mysql.escapeId(name, true)} `
+  const lines = definition.split('\n').map((line) => line.trimStart())
+  return lines.find((line) => line.startsWith(start))?.slice(start.length).replace(/,$/, '') ?? ''
+}
+
+/** The prefix of a long string that an index covers. It leaves room for the other columns of a key. */
+const PREFIX_LENGTH = 100
+
+/** Returns the clauses of the `ALTER TABLE` statement that replaces a key. */
+export function replaceKeySql(definition: string, { primary, indexes }: KeyReplacement): string {
+  const nullable = (name: string): string =>
+    `MODIFY COLUMN ${mysql.escapeId(name, true)} ${columnDefinition(definition, name).replace(' NOT NULL', ' NULL')}`
+  const part = ({ name }: Column): string =>
+    mysql.escapeId(name, true) + (/^\w*(text|blob)/.test(columnDefinition(definition, name)) ? `(${PREFIX_LENGTH})` : '')
+  const added = indexes.map(({ name, columns }) => `ADD INDEX ${name} (${columns.map(part).join()})`)
+  return [...(primary === null ? [] : ['DROP PRIMARY KEY', ...primary.columns.map(nullable)]), ...added].join()
 }
 
 /**
@@ -97,11 +144,10 @@ function creationSql(table: TableName): string {
  * Returns a column definition with a wider type. `MODIFY COLUMN` drops attributes that are not restated, so they are
  * copied from the output of `SHOW CREATE TABLE`.
  */
-export function widerColumn(definition: string, quotedName: string, wider: WiderType): string | null {
-  const line = definition.split('\n').find((candidate) => candidate.trimStart().startsWith(`${quotedName} `))
-  const [, former, rest] = /^ (\w+)(?:\([\d,]+\))?(.*?),?$/.exec(line?.trimStart().slice(quotedName.length) ?? '') ?? []
+export function widerColumn(definition: string, name: string, wider: WiderType): string | null {
+  const [, former, rest] = /^(\w+)(?:\([\d,]+\))?(.*)$/.exec(columnDefinition(definition, name)) ?? []
   const type = former === undefined ? null : widenedType(wider, former)
-  return type === null ? null : `${quotedName} ${type}${rest}`
+  return type === null ? null : `${mysql.escapeId(name, true)} ${type}${rest}`
 }
 
 const MAX_DIGITS = 65

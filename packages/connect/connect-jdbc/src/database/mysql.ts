@@ -10,6 +10,8 @@ import {
   type Driver,
   explainValueError,
   fromSql,
+  isTable,
+  type KeyReplacement,
   type Read,
   type ReadValue,
   RefusedError,
@@ -24,7 +26,7 @@ import {
   writableColumns,
   type Write,
 } from './database.ts'
-import { dependenciesSql, toConstraints, referencingTablesSql, readIdentity, widerColumn } from './mysql-catalog.ts'
+import { columnDefinition, connectionsElsewhereSql, dependenciesSql, replaceKeySql, toConstraints, referencingTablesSql, readIdentity, widerColumn } from './mysql-catalog.ts'
 import { toColumn, type NamedRow, newType, readValue, targetColumn } from './mysql-columns.ts'
 import {
   ROW_CONFLICTS,
@@ -193,8 +195,19 @@ class MysqlDatabase implements Database {
   }
 
   async widenSql(table: TableName, { name }: Column, wider: WiderType): Promise<string | null> {
-    const column = widerColumn(await this.showCreateTable(table), this.quote(name), wider)
+    const column = widerColumn(await this.showCreateTable(table), name, wider)
     return column === null ? null : `ALTER TABLE ${tableSql(this, table)} MODIFY COLUMN ${column}`
+  }
+
+  /** MySQL 5.7 has no `RENAME COLUMN`. */
+  async renameColumn(table: TableName, from: string, to: string): Promise<void> {
+    const column = `${this.quote(to)} ${columnDefinition(await this.showCreateTable(table), from)}`
+    await this.execute(`ALTER TABLE ${tableSql(this, table)} CHANGE COLUMN ${this.quote(from)} ${column}`)
+  }
+
+  async replaceKey(table: TableName, replacement: KeyReplacement): Promise<void> {
+    const changes = replaceKeySql(await this.showCreateTable(table), replacement)
+    await this.execute(`ALTER TABLE ${tableSql(this, table)} ${changes}`)
   }
 
   isRowConflict(error: Error): boolean {
@@ -300,11 +313,16 @@ class MysqlDatabase implements Database {
     if (page.length > 0) yield page
   }
 
-  async openTransactions(): Promise<OpenTransactions> {
+  async openTransactions(selection: Selection): Promise<OpenTransactions> {
     const [[isReadOnly] = []] = await queryRows(this.connection, 'SELECT @@read_only OR @@innodb_read_only')
     if (String(isReadOnly) === '1') return { hiddenBecause: 'the server is a read-only replica' }
     try {
-      return parseInnodbStatus(String((await queryRows(this.connection, 'SHOW ENGINE INNODB STATUS'))[0]?.[2]))
+      const status = String((await queryRows(this.connection, 'SHOW ENGINE INNODB STATUS'))[0]?.[2])
+      const all = parseInnodbStatus(status, new Set())
+      if (!isTable(selection) || 'hiddenBecause' in all || all.length === 0) return all
+      // Without access to the performance schema, every transaction counts.
+      const elsewhere = await queryRows(this.connection, connectionsElsewhereSql(selection)).catch(() => [])
+      return parseInnodbStatus(status, new Set(elsewhere.map(([id]) => String(id))))
     } catch (error) {
       if (classifyError(error) === 'lost') throw error
       return { hiddenBecause: `SHOW ENGINE INNODB STATUS fails (${(error as Error).message})` }

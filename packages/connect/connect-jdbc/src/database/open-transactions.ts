@@ -16,8 +16,8 @@ export type OpenTransactions = readonly OpenTransaction[] | { readonly hiddenBec
 
 /**
  * Selects `OpenTransactions` as JSON in PostgreSQL. Every user can read `pg_locks`, in which a transaction keeps its
- * virtual ID when it is prepared. Writes and `nextval` take a RowExclusiveLock. Vacuums and the cursors of other source
- * tasks are left out, because they write no rows. So are the prepared transactions of other tables.
+ * virtual ID when it is prepared. Writes and `nextval` take a RowExclusiveLock. Vacuums, `pg_dump` and the cursors of
+ * other source tasks are left out, because they write no rows. So are the prepared transactions of other tables.
  *
  * `$1` names the polled table. Its numbers can come from its defaults, or from any sequence that no other table owns.
  * Every write counts for a view or a query, whose tables are unknown.
@@ -44,7 +44,7 @@ export const POSTGRES_TRANSACTIONS = `
     WHERE coalesce(datid, database) = (SELECT oid FROM pg_database WHERE datname = current_database())
       AND mode <> 'SIReadLock' AND virtualtransaction NOT LIKE '%/0' AND coalesce(query, '') NOT LIKE '% millrace_rows%'
       AND (pid IS NULL OR pid <> pg_backend_pid() AND pid NOT IN (SELECT pid FROM pg_stat_progress_vacuum))
-      AND (datid IS NULL OR usesysid IS NOT NULL)
+      AND (datid IS NULL OR usesysid IS NOT NULL) AND application_name IS DISTINCT FROM 'pg_dump'
     GROUP BY virtualtransaction, pid)
   SELECT CASE WHEN pg_is_in_recovery() THEN json_build_object('hiddenBecause', 'the server is a standby')
     ELSE (SELECT coalesce(json_agg(open), '[]') FROM open WHERE pid IS NOT NULL OR NOT "isElsewhere") END AS json`
@@ -55,14 +55,15 @@ const FIRST_READ_ONLY_ID = 2 ** 48
 /**
  * Extracts the writing transactions from `SHOW ENGINE INNODB STATUS`. The others do not matter, because MySQL's `NOW()`
  * is the start of the statement. `INNODB_TRX` cannot be used: it is a cache that is not refreshed while anybody reads
- * it ten times a second.
+ * it ten times a second. The transactions of the connections in `elsewhere` are left out.
  */
-export function parseInnodbStatus(status: string): OpenTransactions {
+export function parseInnodbStatus(status: string, elsewhere: ReadonlySet<string>): OpenTransactions {
   if (/^\.\.\. truncated\.\.\.$/m.test(status)) return { hiddenBecause: 'InnoDB has too many to list' }
   return status.split(/^---TRANSACTION /m).flatMap((text) => {
     const [, id, seconds] = /^(\d+), ACTIVE (?:\(PREPARED\) )?(\d+) sec/.exec(text) ?? []
     if (id === undefined || Number(id) >= FIRST_READ_ONLY_ID) return []
     const thread = /^(?:MySQL|MariaDB) thread id (\d+)/m.exec(text)?.[1]
+    if (thread !== undefined && elsewhere.has(thread)) return []
     const name = thread === undefined ? 'a prepared transaction' : `the transaction of connection ${thread}`
     const isRecovered = /^.* recovered trx/.test(text)
     // The age is in whole seconds, and the first statement began shortly before the transaction.

@@ -114,7 +114,16 @@ export const CONSTRAINTS = `
       SELECT json_build_object('child', child.relname, 'parent', parent.relname, 'parentColumn', attname)
       FROM pg_constraint JOIN pg_class child ON child.oid = conrelid JOIN pg_class parent ON parent.oid = confrelid
       JOIN pg_attribute ON attrelid = confrelid AND attnum = ANY (confkey)
-      WHERE pg_constraint.oid IN (SELECT tgconstraint FROM pg_trigger WHERE tgrelid = to_regclass($1)))) AS json
+      WHERE pg_constraint.oid IN (SELECT tgconstraint FROM pg_trigger WHERE tgrelid = to_regclass($1))),
+    'indexes', (
+      SELECT CASE WHEN bool_or(is_generated) THEN NULL ELSE coalesce(json_agg(own), '[]') END FROM (
+        SELECT (SELECT relname FROM pg_class WHERE oid = indexrelid) AS name, array_agg(attname ORDER BY place) AS columns,
+          CASE WHEN indisprimary THEN 'primary' WHEN indisunique THEN 'unique' ELSE 'plain' END AS kind,
+          indisprimary AND bool_or(atthasdef OR attidentity <> '') AS is_generated
+        FROM pg_index CROSS JOIN unnest(indkey::int2[], indoption::int2[]) WITH ORDINALITY AS part (number, option, place)
+        JOIN pg_attribute ON attrelid = indrelid AND attnum = number
+        WHERE indrelid = to_regclass($1) AND option IS NOT NULL GROUP BY indexrelid, indisprimary, indisunique) AS own
+      HAVING (SELECT relkind FROM pg_class WHERE oid = to_regclass($1)) = 'r')) AS json
   FROM pg_class c WHERE c.oid = ANY (to_regclass($1)::oid || ARRAY(SELECT inhrelid FROM pg_inherits WHERE inhparent = to_regclass($1)))`
 
 /**

@@ -11,10 +11,13 @@ import {
   explainValueError,
   fromSql,
   IDENTITY_PARTITIONS,
+  indexesSql,
   isTable,
+  type KeyReplacement,
   type Read,
   type ReadArray,
   type ReadValue,
+  renameSql,
   sameKeyError,
   type Selection,
   type SqlValue,
@@ -205,6 +208,18 @@ class PostgresDatabase implements Database {
     if (kept === undefined) return null
     const type = `${WIDEST[wider.kind]}${kind === 'array' ? '[]' : ''}${kept.clause}`
     return `ALTER TABLE ${tableSql(this, table)} ALTER COLUMN ${this.quote(name)} TYPE ${type}`
+  }
+
+  renameColumn(table: TableName, from: string, to: string): Promise<void> {
+    return this.execute(renameSql(this, table, [from, to]))
+  }
+
+  replaceKey(table: TableName, replacement: KeyReplacement): Promise<void> {
+    const { primary } = replacement
+    const nullable = primary?.columns.map((name) => `ALTER COLUMN ${this.quote(name)} DROP NOT NULL`) ?? []
+    const changes = primary === null ? [] : [`DROP CONSTRAINT ${this.quote(primary.name)}`, ...nullable]
+    const alters = changes.map((change) => `ALTER TABLE ${tableSql(this, table)} ${change}`)
+    return this.execute([...alters, ...indexesSql(this, table, replacement)].join(';'))
   }
 
   isRowConflict(error: Error): boolean {

@@ -10,10 +10,15 @@ import {
   type Database,
   type Driver,
   fromSql,
+  type Index,
+  indexesSql,
+  inTransaction,
   isTable,
+  type KeyReplacement,
   type Read,
   type ReadValue,
   type Reference,
+  renameSql,
   sameKeyError,
   type Selection,
   type SqlValue,
@@ -85,7 +90,47 @@ class SqliteDatabase implements Database {
       hasUnknownEffects: effects === 1,
       hasSecondUniqueIndex: Number(indexes) > 1,
       references: this.database.prepare(references).all({ name, of }) as unknown as readonly Reference[],
+      indexes: this.indexes({ schema, name }),
     }
+  }
+
+  private indexes({ schema, name }: TableName): Constraints['indexes'] {
+    if (schema !== null) return null
+    const sql = `SELECT '' AS name, 'primary' AS kind, json_group_array(name ORDER BY pk) AS columns
+        FROM pragma_table_info(:name) WHERE pk HAVING count(*) > 0
+      UNION ALL SELECT own.name, iif("unique", 'unique', 'plain'), json_group_array(part.name ORDER BY seqno)
+        FROM pragma_index_list(:name) AS own, pragma_index_info(own.name) AS part WHERE origin <> 'pk' GROUP BY own.name`
+    const rows = this.database.prepare(sql).all({ name })
+    const indexes = rows.map((row) => ({ ...row, columns: JSON.parse(String(row['columns'])) as unknown }) as Index)
+    const [table = ''] = this.definitions(name)
+    const isChangeable = indexes[0]?.kind === 'primary' ? OWN_PRIMARY_KEY.test(table) : table.startsWith('CREATE TABLE')
+    return isChangeable ? indexes : null
+  }
+
+  /** Returns the statements that created a table, and then those of its indexes and triggers. */
+  private definitions(name: string): readonly string[] {
+    const query = `SELECT sql FROM sqlite_schema WHERE tbl_name = ? COLLATE NOCASE AND sql NOTNULL ORDER BY type <> 'table'`
+    return this.database.prepare(query).all(name).map(({ sql }) => String(sql))
+  }
+
+  renameColumn(table: TableName, from: string, to: string): Promise<void> {
+    return this.execute(renameSql(this, table, [from, to]))
+  }
+
+  /** SQLite cannot drop a primary key, so the table is created again. */
+  replaceKey(table: TableName, replacement: KeyReplacement): Promise<void> {
+    const name = tableSql(this, table)
+    return inTransaction(this, async () => {
+      const { primary } = replacement
+      if (primary !== null) {
+        const [definition = '', ...others] = this.definitions(table.name)
+        const key = primary.columns.map((column) => RegExp.escape(this.quote(column))).join('|')
+        const created = definition.replace(OWN_PRIMARY_KEY, ')').replaceAll(new RegExp(`((?:${key}) \\w+) NOT NULL`, 'g'), '$1')
+        await this.execute(`CREATE TEMP TABLE millrace_rows AS SELECT * FROM ${name}; DROP TABLE ${name}; ${created};
+          INSERT INTO ${name} SELECT * FROM millrace_rows; DROP TABLE millrace_rows; ${others.join(';')}`)
+      }
+      await this.execute(indexesSql(this, table, replacement).join(';'))
+    })
   }
 
   /** Returns the version of the whole database schema, because SQLite has no per-table version. */
@@ -216,6 +261,9 @@ class SqliteDatabase implements Database {
     return rows.filter(({ hidden }) => Number(hidden) !== HIDDEN).map(toColumn)
   }
 }
+
+/** The end of a table's definition, as the sink writes it. */
+const OWN_PRIMARY_KEY = /, PRIMARY KEY \((?:"(?:[^"]|"")+",?)+\)\)$/
 
 /** The `hidden` value that marks a virtual table's hidden column. Higher values mark generated columns. */
 const HIDDEN = 1

@@ -23,6 +23,10 @@ export interface Applied {
   readonly position: LogPosition | null
   /** The position that was reached before a late change. The changes up to it are applied a second time. */
   readonly replayEnd?: LogPosition | undefined
+  /** How many further changes were applied at `position` after the first, as the rows of one statement are. */
+  readonly ties?: number | undefined
+  /** How many of the changes at `position` are still to come again, after the source has gone back before them. */
+  readonly repeats?: number | undefined
   readonly recent: RecentChanges
   /** Whether the last record was a duplicate delete. Its tombstone has no log position, and must be skipped as well. */
   readonly skipsTombstone: boolean
@@ -70,7 +74,19 @@ export function withChange(last: Applied, record: SinkRecord, found: LogPosition
   const end = last.replayEnd ?? last.position
   const isReplayed =
     end !== null && (found === null || isBefore(found, end) || (end === last.replayEnd && isSamePosition(found, end)))
-  return { ...read, position: advancePosition(found, last.position), replayEnd: isReplayed ? end : undefined }
+  const position = advancePosition(found, last.position)
+  const ties = isSamePosition(found, last.position) ? (last.ties ?? 0) + 1 : undefined
+  return { ...read, position, ties, repeats: undefined, replayEnd: isReplayed ? end : undefined }
+}
+
+/**
+ * Whether a change without a key repeats one at the last position. It has no row that could show this. In the WAL, only
+ * inserts share a position.
+ */
+export function repeatsLastChange({ record, event }: ParsedRecord, found: LogPosition | null, last: Applied): boolean {
+  const { position, repeats = 0 } = last
+  if ((record.key.value ?? null) !== null || !isSamePosition(found, position)) return false
+  return (found?.ms ?? 0) <= (position?.ms ?? 0) && (repeats > 0 || (event.hasOldRow && 'lsn' in (event.source ?? {})))
 }
 
 /** Whether a change creates a row that an earlier copy of it may have created. */

@@ -12,6 +12,8 @@ export interface ChangeEvent {
   readonly schema: Schema | null
   /** The row before the change, if the source provides it. */
   readonly before: Fields | null
+  /** Whether the change updates or deletes a row that must exist. */
+  readonly hasOldRow: boolean
   /** The `source` block of a Debezium change event. */
   readonly source: Fields | null
   /** Whether this is a single-row change from the database log, rather than a snapshot row. */
@@ -19,7 +21,7 @@ export interface ChangeEvent {
 }
 
 /** The field values for a plain row or a tombstone, which has no change event envelope. */
-const PLAIN = { before: null, source: null, isFromLog: false } as const
+const PLAIN = { before: null, hasOldRow: false, source: null, isFromLog: false } as const
 
 /** Reads a row, a tombstone, or a change event in the format of Debezium. Throws if the value is something else. */
 export function changeEvent(data: Data): ChangeEvent {
@@ -50,6 +52,11 @@ export function recordKind(record: SinkRecord, before: RecordKind): RecordKind {
   return isFlattened || (isFields(value.value) && isEnvelope(value.schema, value.value)) ? 'keyed-change' : 'other'
 }
 
+/** Whether the record's source writes rows again if a schema change has given them other values or keys. */
+export function isRepaired({ headers }: SinkRecord): boolean {
+  return headers.some(({ key }) => key === '__connect.writer')
+}
+
 function unwrapEnvelope(envelope: Schema | null, event: Fields): ChangeEvent {
   const schema = envelope?.fields?.find(({ name }) => name === 'after')?.schema ?? null
   const row = fieldsOrNull(event['after'])
@@ -59,6 +66,7 @@ function unwrapEnvelope(envelope: Schema | null, event: Fields): ChangeEvent {
     row,
     schema,
     before: fieldsOrNull(event['before']),
+    hasOldRow: event['op'] === 'u' || event['op'] === 'd',
     source: fieldsOrNull(event['source']),
     isFromLog: /^[cud]$/.test(String(event['op'])),
   }

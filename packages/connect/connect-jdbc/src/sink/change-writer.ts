@@ -10,7 +10,7 @@ import {
 import { plainName } from '../database/table-name.ts'
 import type { ChangeRecords } from './key-changes.ts'
 import type { SinkSettings } from './sink-config.ts'
-import { isPartial, rowKey, mergeRows, overwrites, type Row } from './table-batch.ts'
+import { hasSameKeyColumns, isPartial, rowKey, mergeRows, overwrites, type Row } from './table-batch.ts'
 import type { RowChange, WriteOrder } from './write-order.ts'
 
 /** A record's effect on its table, with the values converted for the database. */
@@ -71,8 +71,12 @@ export class ChangeWriter {
     const { mode, order } = this.options
     const pending: RowChange[] = []
     const store = (): Promise<void> => this.database.write(order.statements(pending.splice(0), mode))
+    const lastRows = new Map<TableName, Row>()
     for (const change of changes) {
       const { table, operation, row, before } = change
+      // Changes are merged and reordered by key, but different keys of a table can find the same row.
+      if (!hasSameKeyColumns(row, lastRows.get(table) ?? row)) await store()
+      lastRows.set(table, row)
       if (before !== undefined) {
         await store()
         if (!(await this.database.deleteOne(table, row.columns, before))) throw missingRowError(table)

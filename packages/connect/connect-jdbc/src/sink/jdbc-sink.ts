@@ -15,6 +15,7 @@ import {
   sinkProblems,
   sinkSettings,
 } from './sink-config.ts'
+import { TableNames } from './table-names.ts'
 import { JdbcVerifier } from './verifier.ts'
 
 /**
@@ -73,7 +74,7 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
     this.settings = settings
     this.session = session
     this.progress = settings.progressTable === null ? null : new Progress(settings.progressTable, session, context)
-    const deps = { session, context, progress: this.progress }
+    const deps = { session, context, progress: this.progress, names: new TableNames(settings, context.properties) }
     const forOthers = sinkSettings(context.config, context.properties, 'other')
     const writer = new RecordWriter(settings, deps)
     const isSame = (['mode', 'keyMode', 'deletes'] as const).every((key) => forOthers[key] === settings[key])

@@ -18,6 +18,7 @@ import {
   formatApplied,
   mayBeDuplicate,
   parseApplied,
+  repeatsLastChange,
   wasRead,
   withChange,
   withRecord,
@@ -168,8 +169,11 @@ export class Progress {
         found !== null &&
         isBefore(found, last.position) &&
         (await this.isRepeated(record, found, own.history))
-      )
-        own.applied = withRecord(last, record, { skipsTombstone: event.operation === 'delete' })
+      ) {
+        const repeats = isSentBack(record) ? last.repeats : (last.ties ?? 0) + 1
+        own.applied = { ...withRecord(last, record, { skipsTombstone: event.operation === 'delete' }), repeats }
+      } else if (repeatsLastChange(step, found, last))
+        own.applied = { ...withRecord(last, record, BEGINNING), repeats: (last.repeats ?? 1) - 1 }
       else {
         own.applied = withChange(last, record, found)
         if (found !== null) own.history.add(step, found, own.applied.position ?? found)

@@ -1,4 +1,3 @@
-import { getOrInsert } from '@millrace/base'
 import { isUnavailable, type SinkContext, type SinkRecord, type TopicPartition } from '@millrace/connect'
 import {
   type Constraints,
@@ -17,7 +16,8 @@ import { type Layout, Layouts } from './layout.ts'
 import type { Checkpoints, Progress } from './progress.ts'
 import { RoundedColumns } from './rounded-columns.ts'
 import type { SinkConfig, SinkSettings } from './sink-config.ts'
-import { TableNames } from './table-names.ts'
+import { type CopyDefinition, type KeyBinding, SourceKeys } from './source-keys.ts'
+import type { TableNames } from './table-names.ts'
 import { type TableChange, Tables } from './tables.ts'
 import { NeedsChange, Target } from './target.ts'
 import { WriteOrder } from './write-order.ts'
@@ -47,6 +47,7 @@ export interface WriterDeps {
   readonly session: Session
   readonly context: SinkContext<SinkConfig>
   readonly progress: Progress | null
+  readonly names: TableNames
 }
 
 /** Carries a non-database error out of the transaction, which is rolled back. */
@@ -74,16 +75,14 @@ export class RecordWriter {
   private readonly rounded: RoundedColumns
   /** The records already reported as rejected, so that a retry of their batch does not report them again. */
   private readonly rejected = new WeakSet<SinkRecord>()
-  /** The topics whose records this task has routed to each table. */
-  private readonly topics = new Map<TableName, Set<string>>()
   private duplicates = 0
 
-  constructor(settings: SinkSettings, { session, context, progress }: WriterDeps) {
+  constructor(settings: SinkSettings, { session, context, progress, names }: WriterDeps) {
     this.settings = settings
     this.session = session
     this.context = context
     this.progress = progress
-    this.names = new TableNames(settings)
+    this.names = names
     this.layouts = new Layouts(settings)
     this.tables = new Tables(settings, session, context.log)
     this.rounded = new RoundedColumns(context)
@@ -135,7 +134,7 @@ export class RecordWriter {
         if (table === null) routed.push(step)
         else if (event.operation !== 'truncate') {
           routed.push({ record, event, left, table, layout: this.layouts.of(record, event) })
-          if (this.settings.truncates) getOrInsert(this.topics, table, () => new Set()).add(record.source.topic)
+          this.names.addTopic(table, record.source.topic)
         } else routed.push({ ...step, table: await this.tableToTruncate(table, record.source), layout: null })
       } catch (error) {
         await this.rejectOrThrow(step, error)
@@ -144,9 +143,13 @@ export class RecordWriter {
     return routed
   }
 
-  private hasEffect({ operation, before }: ChangeEvent): boolean {
+  private hasEffect({ operation, before, hasOldRow }: ChangeEvent): boolean {
     const { deletes, truncates, refusesUnkeyed, findsOldRows } = this.settings
-    if (findsOldRows && operation === 'delete' && before !== null) return true
+    if (findsOldRows && hasOldRow && before === null)
+      throw new RefusedError(
+        'The change event has neither a key nor the old values of its row. Make the source log full rows, or give the records a key. To skip deletes and append updates, set delete.enabled=false.',
+      )
+    if (findsOldRows && operation === 'delete' && hasOldRow) return true
     if (refusesUnkeyed && operation === 'delete' && before !== null)
       throw new RefusedError(
         'The sink cannot tell which row this change event deletes. Set pk.mode=record_key. To skip deletes, set delete.enabled=false.',
@@ -160,7 +163,7 @@ export class RecordWriter {
       throw new RefusedError(
         `The table ${plainName(table)} cannot be truncated, because the topic ${topic} has ${partitions} partitions: which rows of the others came before the truncation is unknown. Use a topic with one partition, or set truncate.enabled=false and remove the former rows yourself.`,
       )
-    const other = [...(this.topics.get(table) ?? [])].find((name) => name !== topic)
+    const other = this.names.otherTopic(table, topic)
     if (other === undefined || this.settings.truncatesShared) return table
     throw new RefusedError(
       `A truncate event in ${topic} would delete the rows that ${other} has in the table ${plainName(table)}. Give each topic its own table, or set truncate.shared.tables=true.`,
@@ -171,9 +174,7 @@ export class RecordWriter {
     for (;;)
       try {
         await this.progress?.load(database, batch.sources)
-        await this.progress?.inherit().catch((cause: unknown) => {
-          throw new Interruption('The cluster did not describe a topic.', { cause })
-        })
+        await this.progress?.inherit().catch(topicNotDescribed)
         const tracksProgress = this.progress?.hasCheckpoint(batch.sources) === true
         const { notes, duplicates } = await inTransaction(database, () => this.write(database, batch, tracksProgress))
         this.reportDuplicates(duplicates)
@@ -238,17 +239,40 @@ export class RecordWriter {
     const wasTried = (change: TableChange): boolean => tried.has(changeName(change))
     const targets = new Map<TableName, Target>()
     const constraints = new Map<TableName, Constraints>()
-    for (const table of new Set(steps.filter(isRouted).map((step) => step.table))) {
+    for (const [table, own] of Map.groupBy(steps.filter(isRouted), (step) => step.table)) {
       const columns = await database.target(table)
       if (columns === null && !settings.creates)
         throw new SetupError(`The table ${plainName(table)} does not exist. Create it, or set auto.create=true.`)
       if (columns !== null) constraints.set(table, await database.constraints(table))
-      targets.set(
-        table,
-        new Target(table, columns, { settings, rounded, wasTried, properties: this.context.properties }),
-      )
+      const { indexes = null, references = [] } = constraints.get(table) ?? {}
+      const keys =
+        settings.followsKeys && columns !== null && indexes !== null
+          ? await this.sourceKeys(database, { table, columns, indexes, references }, tried).bind(own)
+          : new Map<Layout, KeyBinding>()
+      const deps = { settings, rounded, wasTried, keys, properties: this.context.properties }
+      targets.set(table, new Target(table, columns, deps))
     }
     return { targets, order: new WriteOrder(constraints) }
+  }
+
+  private sourceKeys(database: Database, copy: CopyDefinition, tried: Batch['tried']): SourceKeys {
+    const { table } = copy
+    return new SourceKeys(copy, {
+      database,
+      log: this.context.log,
+      columnName: (field) => this.tables.columnName(field),
+      orderProblem: async ({ source: { topic } }) => {
+        const { partitions } = await this.context.topic(topic).catch(topicNotDescribed)
+        const other = this.names.otherTopic(table, topic)
+        if (partitions > 1) return `the topic ${topic} has ${partitions} partitions`
+        return other === undefined ? null : `it also has the rows of ${other}`
+      },
+      change(what, run) {
+        const name = `${what} of ${plainName(table)}`
+        if (tried.has(name)) return new SetupError(`The schema change "${name}" had no effect. Make it yourself.`)
+        return new OutOfTransactionStep(() => run().then(() => void tried.set(name, null)))
+      },
+    })
   }
 
   /**
@@ -321,6 +345,10 @@ export class RecordWriter {
     })
     this.rejected.add(record)
   }
+}
+
+function topicNotDescribed(cause: unknown): never {
+  throw new Interruption('The cluster did not describe a topic.', { cause })
 }
 
 function isRouted(step: ParsedRecord): step is Routed {

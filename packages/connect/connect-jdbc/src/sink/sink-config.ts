@@ -202,6 +202,8 @@ export interface SinkSettings {
   readonly stores: (topic: string, field: string) => boolean
   readonly creates: boolean
   readonly evolves: boolean
+  /** Whether a table gets the new key of its source table. */
+  readonly followsKeys: boolean
   readonly zone: string
   readonly batchSize: number
   readonly retries: { readonly max: number; readonly backoffMs: number }
@@ -232,9 +234,12 @@ export function sinkSettings(config: SinkConfig, properties: Properties, kind: R
   const isPostgres = parseAddress(sinkConnection(config)).product === 'postgresql'
   const evolution = config['schema.evolution'] === 'basic'
   const quotes = config['quote.identifiers'] ?? (isDebezium ? false : config['quote.sql.identifiers'] === 'always')
+  const writes = writeSettings(config, kind)
+  const keyFields = config['primary.key.fields'].length > 0 ? config['primary.key.fields'] : config['pk.fields']
+  const [creates, evolves] = [evolution || config['auto.create'], evolution || config['auto.evolve']]
   return {
-    ...writeSettings(config, kind),
-    keyFields: config['primary.key.fields'].length > 0 ? config['primary.key.fields'] : config['pk.fields'],
+    ...writes,
+    keyFields,
     truncatesShared: config['truncate.shared.tables'],
     timeUnit: config['time.unit'],
     rounds: config['rounding.enabled'],
@@ -244,8 +249,9 @@ export function sinkSettings(config: SinkConfig, properties: Properties, kind: R
     lowercasesNames: !quotes && isPostgres,
     hasSchemas: isPostgres,
     stores: fieldFilter(config),
-    creates: evolution || config['auto.create'],
-    evolves: evolution || config['auto.evolve'],
+    creates,
+    evolves,
+    followsKeys: creates && evolves && writes.deletes && writes.mode === 'upsert' && keyFields.length === 0,
     zone: timeZone(config),
     batchSize: config['batch.size'],
     retries: {

@@ -15,6 +15,8 @@ export interface Row {
   readonly columns: readonly Column[]
   readonly keyLength: number
   readonly values: readonly (SqlValue | undefined)[]
+  /** Whether the index of the key is not unique, so that the database cannot upsert by it. */
+  readonly hasPlainIndex?: boolean
 }
 
 /** The pending changes for one key. */
@@ -90,8 +92,9 @@ export class TableBatch {
 
   private rowWrites(rows: readonly Row[]): readonly Write[] {
     const { mode } = this
-    const whole = rows.filter((row) => !isPartial(row))
-    const partial = rows.filter(isPartial).map(withoutUndefined)
+    const isWhole = (row: Row): boolean => row.hasPlainIndex !== true && !isPartial(row)
+    const whole = rows.filter(isWhole)
+    const partial = rows.filter((row) => !isWhole(row)).map(withoutUndefined)
     // Write partial rows as an update plus a conditional insert. An upsert that omits a NOT NULL column fails even if
     // the row exists.
     const actions: readonly Action[] = mode === 'upsert' ? ['update', 'add'] : [mode]
@@ -161,6 +164,11 @@ export function mergeRows(earlier: Row, later: Row): Row {
       values.set(column.name, { column, value: later.values[at] })
   const all = [...values.values()]
   return { ...later, columns: all.map(({ column }) => column), values: all.map(({ value }) => value) }
+}
+
+export function hasSameKeyColumns({ columns, keyLength }: Row, other: Row): boolean {
+  if (keyLength !== other.keyLength) return false
+  return columns === other.columns || columns.every((column, at) => at >= keyLength || column === other.columns[at])
 }
 
 export function isPartial({ values }: Row): boolean {

@@ -155,7 +155,7 @@ export class Tables {
     return value === null || value === undefined ? null : database.defaultSql(value, column)
   }
 
-  private columnName({ name }: Pick<LayoutField, 'name'>): string {
+  columnName({ name }: Pick<LayoutField, 'name'>): string {
     return this.settings.lowercasesNames ? name.toLowerCase() : name
   }
 }
@@ -171,8 +171,8 @@ export function findColumn(columns: readonly Column[], name: string): Column | n
   return others.length === 0 ? (one ?? null) : null
 }
 
-/** Describes a column that does not exist yet, in just enough detail to convert its default value. */
-function newColumn(name: string, type: string): Column {
+/** Describes a column that does not exist yet, in just enough detail to convert a value. */
+export function newColumn(name: string, type: string): Column {
   const kind = KINDS.find(([pattern]) => pattern.test(type))?.[1] ?? 'other'
   const element = kind === 'array' ? { element: newColumn(name, type.slice(0, -2)) } : {}
   return { name, type, kind, isOptional: true, isAutomatic: false, ...element }

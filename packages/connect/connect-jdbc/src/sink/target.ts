@@ -1,12 +1,14 @@
 import { lossReporter, type Properties, type SinkRecord } from '@millrace/connect'
 import { type Column, RefusedError, type SqlValue, type TableName } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
+import { isRepaired } from './change-event.ts'
 import { type Change, NO_ROW } from './change-writer.ts'
 import { type RangeCheck, createRangeCheck, type Overflow } from './range-check.ts'
 import { type ParsedRecord, isNewKeyHalf } from './key-changes.ts'
 import type { Layout, LayoutField } from './layout.ts'
 import type { RoundedColumns } from './rounded-columns.ts'
 import type { SinkSettings } from './sink-config.ts'
+import type { KeyBinding } from './source-keys.ts'
 import { type ToSql, toSql } from './sql-values.ts'
 import { rowKey, type Row } from './table-batch.ts'
 import { findColumn, type TableChange } from './tables.ts'
@@ -24,6 +26,7 @@ interface BoundField {
 interface Binding {
   readonly fields: readonly BoundField[]
   readonly columns: readonly Column[]
+  readonly hasPlainIndex: boolean
 }
 
 /** Thrown when a table must be created or altered before it can store a record. */
@@ -40,6 +43,7 @@ export interface TargetDeps {
   readonly settings: SinkSettings
   readonly rounded: RoundedColumns
   readonly properties: Properties
+  readonly keys: ReadonlyMap<Layout, KeyBinding>
   /** Whether a table change was already attempted for this batch. */
   readonly wasTried: (change: TableChange) => boolean
 }
@@ -72,14 +76,15 @@ export class Target {
       throw new NeedsChange(`The table ${plainName(table)} does not exist.`, { kind: 'create', table, layout })
     }
     if (layout === null) return { record, table, operation: 'truncate', row: NO_ROW, oldKeys: [], hasMoved: false }
-    const { fields, columns } = this.bindings.get(layout) ?? this.bind(this.columns, layout, record)
+    const { fields, columns, hasPlainIndex } = this.bindings.get(layout) ?? this.bind(this.columns, layout, record)
     const values = fields.map((bound) => this.convertValue(bound, bound.field.of(record, event.row)))
-    const row = { columns, values, keyLength: layout.keyLength }
+    const row = { columns, values, keyLength: layout.keyLength, hasPlainIndex }
     if (layout.isDeletion) return { record, table, operation: 'delete', row, oldKeys: NONE, hasMoved: false }
     if (this.settings.findsOldRows && event.before !== null) {
       const before = fields.map((bound) => this.convertValue(bound, bound.field.of(record, event.before)) ?? null)
       const operation = event.row === null ? 'delete' : 'write'
-      return { record, table, operation, row, before, oldKeys: NONE, hasMoved: false }
+      const whole = { ...row, values: values.map((value, at) => (value === undefined ? before[at] : value)) }
+      return { record, table, operation, row: whole, before, oldKeys: NONE, hasMoved: false }
     }
     const formers = this.settings.deletes ? this.formerKeys(step, fields, row) : NONE
     const hasMoved = formers.length > 0 || isNewKeyHalf(record)
@@ -97,7 +102,9 @@ export class Target {
 
   private bind(columns: readonly Column[], layout: Layout, record: SinkRecord): Binding {
     const { table, settings } = this
-    const missing = layout.fields.filter(({ name }) => findColumn(columns, name) === null)
+    const key = this.deps.keys.get(layout)
+    const columnOf = (field: LayoutField): Column | null => key?.renamed.get(field) ?? findColumn(columns, field.name)
+    const missing = layout.fields.filter((field) => columnOf(field) === null)
     if (missing.length > 0) {
       const lack = `The table ${plainName(table)} has no column ${missing.map(({ name }) => name).join(', ')}.`
       const fields = layout.isChangeEvent && isRepaired(record) ? missing.map(withoutOptionalDefault) : missing
@@ -107,7 +114,7 @@ export class Target {
       )
     }
     const fields = layout.fields.flatMap((field, at): BoundField | [] => {
-      const column = findColumn(columns, field.name) as Column
+      const column = columnOf(field) as Column
       const isKey = at < layout.keyLength
       if (!isKey && column.isComputed === true) return []
       return {
@@ -128,7 +135,7 @@ export class Target {
         throw new RefusedError(
           `The fields ${own.map(({ field }) => field.name).join(' and ')} would share the column ${name} of ${plainName(table)}. Rename one with the transformation ReplaceField.`,
         )
-    const binding = { fields, columns: fields.map(({ column }) => column) }
+    const binding = { fields, columns: fields.map(({ column }) => column), hasPlainIndex: key?.isUnique === false }
     this.bindings.set(layout, binding)
     return binding
   }
@@ -179,11 +186,6 @@ export class Target {
 }
 
 const NONE: readonly Row[] = []
-
-/** Whether the record's source writes the existing rows again if a new column has given them a value. */
-function isRepaired({ headers }: SinkRecord): boolean {
-  return headers.some(({ key }) => key === '__connect.writer')
-}
 
 /** The source may have set the default after it added the column, so that the existing rows have null. */
 function withoutOptionalDefault(field: LayoutField): LayoutField {
