@@ -113,7 +113,8 @@ export class BulkWriter {
   async write(changes: readonly Change[], maxRequests: number): Promise<ReadonlyMap<Change, Outcome>> {
     const outcomes = new Map<Change, Outcome>()
     // No condition can say that a document is missing, so a delete of one is not sent.
-    for (const change of changes) if (change.action === 'delete' && change.expected === null) outcomes.set(change, STORED)
+    for (const change of changes)
+      if (change.action === 'delete' && change.expected === null) outcomes.set(change, STORED)
     const batches = this.splitIntoBatches(changes.filter((change) => !outcomes.has(change)))
     let busy: Error | null = null
     const sendAll = async (): Promise<void> => {
@@ -207,7 +208,8 @@ function requestOutcome(response: SearchResponse): Outcome {
 
 function toOutcome({ action, target, id, expected }: Change, { status, error }: Item): Outcome {
   if (error === undefined) return STORED
-  if (expected !== undefined && (status === 409 || error.type === 'document_missing_exception')) return { kind: 'changed' }
+  if (expected !== undefined && (status === 409 || error.type === 'document_missing_exception'))
+    return { kind: 'changed' }
   if (status === 409 && action !== 'update')
     return { kind: 'outdated', version: BigInt(/current version \[(\d+)\]/.exec(error.reason)?.[1] ?? 0) }
   const reason = [error.reason, error.caused_by?.reason].filter((part) => part !== undefined).join(': ')

@@ -60,7 +60,9 @@ export function versionAfter(version: Version, current: bigint): Version | null 
 /** Like `versionAfter`, for a record that the server has rejected because of the stored version. */
 export function versionAbove(version: Version, current: bigint): Version {
   const after = versionAfter(version, current) ?? version
-  return after.from === 'timestamps' && after.number === current ? { ...after, number: current + PARTITION_TAGS } : after
+  return after.from === 'timestamps' && after.number === current
+    ? { ...after, number: current + PARTITION_TAGS }
+    : after
 }
 
 /**

@@ -1,5 +1,13 @@
 import mysql from 'mysql2'
-import { type Column, type Constraints, IDENTITY_PARTITIONS, type Index, type KeyReplacement, type TableName, type WiderType } from './database.ts'
+import {
+  type Column,
+  type Constraints,
+  IDENTITY_PARTITIONS,
+  type Index,
+  type KeyReplacement,
+  type TableName,
+  type WiderType,
+} from './database.ts'
 import { classifyError } from './mysql-errors.ts'
 
 type Rows = readonly (readonly (Buffer | null)[])[]
@@ -76,7 +84,12 @@ function parseIndexes(definition: string): Constraints['indexes'] {
 export function columnDefinition(definition: string, name: string): string {
   const start = `${mysql.escapeId(name, true)} `
   const lines = definition.split('\n').map((line) => line.trimStart())
-  return lines.find((line) => line.startsWith(start))?.slice(start.length).replace(/,$/, '') ?? ''
+  return (
+    lines
+      .find((line) => line.startsWith(start))
+      ?.slice(start.length)
+      .replace(/,$/, '') ?? ''
+  )
 }
 
 /** The prefix of a long string that an index covers. It leaves room for the other columns of a key. */
@@ -87,7 +100,8 @@ export function replaceKeySql(definition: string, { primary, indexes }: KeyRepla
   const nullable = (name: string): string =>
     `MODIFY COLUMN ${mysql.escapeId(name, true)} ${columnDefinition(definition, name).replace(' NOT NULL', ' NULL')}`
   const part = ({ name }: Column): string =>
-    mysql.escapeId(name, true) + (/^\w*(text|blob)/.test(columnDefinition(definition, name)) ? `(${PREFIX_LENGTH})` : '')
+    mysql.escapeId(name, true) +
+    (/^\w*(text|blob)/.test(columnDefinition(definition, name)) ? `(${PREFIX_LENGTH})` : '')
   const added = indexes.map(({ name, columns }) => `ADD INDEX ${name} (${columns.map(part).join()})`)
   return [...(primary === null ? [] : ['DROP PRIMARY KEY', ...primary.columns.map(nullable)]), ...added].join()
 }

@@ -26,7 +26,16 @@ import {
   writableColumns,
   type Write,
 } from './database.ts'
-import { columnDefinition, connectionsElsewhereSql, dependenciesSql, replaceKeySql, toConstraints, referencingTablesSql, readIdentity, widerColumn } from './mysql-catalog.ts'
+import {
+  columnDefinition,
+  connectionsElsewhereSql,
+  dependenciesSql,
+  replaceKeySql,
+  toConstraints,
+  referencingTablesSql,
+  readIdentity,
+  widerColumn,
+} from './mysql-catalog.ts'
 import { toColumn, type NamedRow, newType, readValue, targetColumn } from './mysql-columns.ts'
 import {
   ROW_CONFLICTS,

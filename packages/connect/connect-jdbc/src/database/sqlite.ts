@@ -110,7 +110,10 @@ class SqliteDatabase implements Database {
   /** Returns the statements that created a table, and then those of its indexes and triggers. */
   private definitions(name: string): readonly string[] {
     const query = `SELECT sql FROM sqlite_schema WHERE tbl_name = ? COLLATE NOCASE AND sql NOTNULL ORDER BY type <> 'table'`
-    return this.database.prepare(query).all(name).map(({ sql }) => String(sql))
+    return this.database
+      .prepare(query)
+      .all(name)
+      .map(({ sql }) => String(sql))
   }
 
   renameColumn(table: TableName, from: string, to: string): Promise<void> {
@@ -125,7 +128,9 @@ class SqliteDatabase implements Database {
       if (primary !== null) {
         const [definition = '', ...others] = this.definitions(table.name)
         const key = primary.columns.map((column) => RegExp.escape(this.quote(column))).join('|')
-        const created = definition.replace(OWN_PRIMARY_KEY, ')').replaceAll(new RegExp(`((?:${key}) \\w+) NOT NULL`, 'g'), '$1')
+        const created = definition
+          .replace(OWN_PRIMARY_KEY, ')')
+          .replaceAll(new RegExp(`((?:${key}) \\w+) NOT NULL`, 'g'), '$1')
         await this.execute(`CREATE TEMP TABLE millrace_rows AS SELECT * FROM ${name}; DROP TABLE ${name}; ${created};
           INSERT INTO ${name} SELECT * FROM millrace_rows; DROP TABLE millrace_rows; ${others.join(';')}`)
       }

@@ -42,7 +42,9 @@ export function describeKeys(open: () => Promise<TestDatabase>): void {
 
   async function put(records: readonly RecordToPut[], { partitions = 1, settings = {} as Properties } = {}) {
     const config = { 'connection.url': database.url, 'auto.create': 'true', 'auto.evolve': 'true', ...settings }
-    await using run = await runSink(jdbcSink, config, { topics: { [records[0]?.topic ?? '']: { id: 'a', partitions } } })
+    await using run = await runSink(jdbcSink, config, {
+      topics: { [records[0]?.topic ?? '']: { id: 'a', partitions } },
+    })
     await run.put(records)
     expect(run.rejected).toEqual([])
   }

@@ -75,7 +75,8 @@ function copyState(topic: Topic, led: readonly CopyStatus[]): CopyState {
   const texts = (kind: 'problem' | 'warning'): readonly string[] =>
     led.flatMap((report) => (report[kind] === null ? [] : `${name}-${report.partition}: ${report[kind]}`))
   const copy = { name, source, partitions, warnings: texts('warning') }
-  if (topic.isPromoted) return { ...copy, state: 'promoted', missing: null, behindMs: null, problems: topic.problems ?? [] }
+  if (topic.isPromoted)
+    return { ...copy, state: 'promoted', missing: null, behindMs: null, problems: topic.problems ?? [] }
   const isKnown = led.length >= partitions && led.every(({ sourceEnd }) => sourceEnd !== null)
   const reported = led.reduce((sum, report) => sum + Math.max(0, (report.sourceEnd ?? 0) - report.endOffset), 0)
   const { missing = isKnown ? reported : null } = topic

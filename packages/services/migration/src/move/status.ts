@@ -28,7 +28,8 @@ export async function moveProgress(source: Client | null, target: Client): Promi
     const problems = orphan === undefined ? (ends ?? []).flatMap(lossAtSource) : [`${topic.name}: ${orphan}`]
     const restores = restoreCount(source?.cachedMetadata(topic.source))
     if (!topic.isPromoted) progress.push({ ...topic, missing: countMissing(ends, restores), problems })
-    else progress.push({ ...topic, missing: 0, problems: readers === null ? [] : await findStrays(readers, ends ?? []) })
+    else
+      progress.push({ ...topic, missing: 0, problems: readers === null ? [] : await findStrays(readers, ends ?? []) })
   }
   return progress
 }
