@@ -110,8 +110,8 @@ export class SourceKeys {
   }
 
   /**
-   * Pairs the key fields that have no column with the columns of an index that have no field. A column that has replaced
-   * another of the same type looks the same, but its source then writes all rows again.
+   * Pairs the key fields that have no column with the columns of an index that have no field. A column that has
+   * replaced another of the same type looks the same, but its source then writes all rows again.
    */
   private renamedColumns(layout: Layout, index: Index): KeyBinding['renamed'] {
     const key = keyFields(layout)

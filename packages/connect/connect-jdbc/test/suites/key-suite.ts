@@ -52,13 +52,15 @@ export function describeKeys(open: () => Promise<TestDatabase>): void {
     (await database.query(`SELECT ${columns} FROM ${table}`)).map((row) => Object.values(row).join()).toSorted()
 
   describe.each(['1', '3', '100'])('the copy of a table, in batches of %s', (size) => {
-    /** Stores the records, and then again from several offsets, as after crashes. */
-    async function expectCopy(records: readonly RecordToPut[], columns: string, rows: readonly string[]) {
+    /** Stores the records, and then again as after crashes. Resolves with each distinct result. */
+    async function copies(records: readonly RecordToPut[], columns: string): Promise<readonly string[]> {
       const all = records.map((record, offset) => ({ ...record, offset }))
+      const results = new Set<string>()
       for (const from of [0, 1, 4]) {
         await put(all.slice(from), { settings: { 'batch.size': size } })
-        expect(await select(columns, all[0]?.topic ?? '')).toEqual(rows)
+        results.add((await select(columns, all[0]?.topic ?? '')).join('; '))
       }
+      return [...results]
     }
 
     it('follows a key that gets another column', async () => {
@@ -74,7 +76,7 @@ export function describeKeys(open: () => Promise<TestDatabase>): void {
         write({ shop: 'b', id: 1 }, { name: 'other' }),
         write({ shop: 'b', id: 1 }, { name: 'last' }),
       ]
-      await expectCopy(records, 'shop, id, name', ['a,1,new', 'a,2,old', 'b,1,last'])
+      expect(await copies(records, 'shop, id, name')).toEqual(['a,1,new; a,2,old; b,1,last'])
     })
 
     it('follows renamed key columns, for which the source writes no rows again', async () => {
@@ -85,7 +87,7 @@ export function describeKeys(open: () => Promise<TestDatabase>): void {
         write({ shop: 'a', code: 2 }, { name: 'new' }),
         write({ site: 'a', place: 3 }, { name: 'last' }),
       ]
-      await expectCopy(records, '*', ['a,2,new', 'a,3,last', 'a,4,old'])
+      expect(await copies(records, '*')).toEqual(['a,2,new; a,3,last; a,4,old'])
       expect(await select('site, place', `renamed_${size}`)).toHaveLength(3)
     })
 
@@ -98,13 +100,13 @@ export function describeKeys(open: () => Promise<TestDatabase>): void {
         ...['a', 'b', 'c'].map((code, at) => write({ code }, { name: `row ${at + 1}` })),
         write({ sku: 'a' }, { name: 'last' }),
       ]
-      await expectCopy(records, 'sku, name', ['a,last', 'b,row 2', 'c,row 3'])
+      expect(await copies(records, 'sku, name')).toEqual(['a,last; b,row 2; c,row 3'])
     })
 
     it('follows a table that gets its first key', async () => {
       const { write, remove } = eventsOf(`first_${size}`)
       const rows = [1, 2, 3].map((id) => write({}, { id, name: 'old' }))
-      await expectCopy([...rows, write({ id: 1 }, { name: 'new' }), remove({ id: 2 })], 'id, name', ['1,new', '3,old'])
+      expect(await copies([...rows, write({ id: 1 }, { name: 'new' }), remove({ id: 2 })], 'id, name')).toEqual(['1,new; 3,old'])
     })
   })
 
@@ -125,13 +127,13 @@ export function describeKeys(open: () => Promise<TestDatabase>): void {
     it('if the source does not repair its topics', async () => {
       const { write } = eventsOf('unrepaired')
       await put([write({ id: 1 })])
-      await expect(put([{ ...write({ id: 1, shop: 'a' }), headers: [] }])).rejects.toThrow()
-      await expect(database.query('INSERT INTO unrepaired (id) VALUES (1)')).rejects.toThrow()
+      await expect(put([{ ...write({ id: 1, shop: 'a' }), headers: [] }])).rejects.toThrow(/unique/i)
+      await expect(database.query('INSERT INTO unrepaired (id) VALUES (1)')).rejects.toThrow(/unique|duplicate/i)
     })
 
     it('if the database generates it', async () => {
       await database.query('CREATE TABLE own_key (id INTEGER DEFAULT 1 PRIMARY KEY)')
-      await expect(put([eventsOf('own_key').write({ code: 1 })])).rejects.toThrow()
+      await expect(put([eventsOf('own_key').write({ code: 1 })])).rejects.toThrow(/unique/i)
       expect(await select('id', 'own_key')).toEqual([])
     })
 
