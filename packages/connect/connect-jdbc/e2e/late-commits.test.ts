@@ -21,7 +21,7 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
   const isPostgres = name === 'postgres'
   let database: ServerDatabase
   beforeAll(async () => {
-    database = await openServer(name)
+    database = await openServer(name, name === 'mysql' ? ['--performance-schema=ON'] : [])
     for (const user of ['reader', 'blind'])
       await database.query(`CREATE USER ${user} ${isPostgres ? 'PASSWORD' : 'IDENTIFIED BY'} 'secret'`)
     if (!isPostgres) await database.query('GRANT PROCESS ON *.* TO reader')
@@ -148,6 +148,14 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
     await expect.poll(() => run.reports.statuses[0]).toContain('rows wait for the transaction')
     await other.execute('COMMIT')
     expect(await ids(run, 2)).toEqual([3, 4])
+  })
+
+  it('waits for a transaction of other tables if it may have chosen a number there', async ({ skip }) => {
+    skip(name !== 'mysql', 'only MySQL instruments metadata locks by default')
+    await database.query('ALTER TABLE orders MODIFY id BIGINT NOT NULL')
+    await (await connect()).execute(`BEGIN; ${ELSEWHERE}`)
+    await using run = await runSource(jdbcSource, { ...settings('incrementing', null), 'incrementing.column.name': 'id' })
+    await expect.poll(() => run.reports.statuses[0]).toContain('rows wait for the transaction')
   })
 
   it('does not wait for a backup', async ({ skip }) => {

@@ -70,8 +70,8 @@ export function useServer(name: Name, ...statements: readonly string[]): ServerD
   return database
 }
 
-export async function openServer(name: Name): Promise<ServerDatabase> {
-  const server = await startServer(name)
+export async function openServer(name: Name, options: readonly string[] = []): Promise<ServerDatabase> {
+  const server = await startServer(name, options)
   const {
     HOST: host = '',
     PORT: port = '',

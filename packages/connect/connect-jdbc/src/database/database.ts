@@ -221,8 +221,8 @@ export interface Database {
   read(read: Read): AsyncIterable<readonly (readonly ReadValue[])[]>
   /** The time of the database in UTC, such as `2024-02-12 10:11:12.123456`. */
   now(): Promise<string>
-  /** The transactions of other sessions that may still commit rows out of order. */
-  openTransactions(selection: Selection): Promise<OpenTransactions>
+  /** The transactions of other sessions that may still commit rows out of the order of these columns. */
+  openTransactions(selection: Selection, columns: readonly string[]): Promise<OpenTransactions>
   /** Returns an SQL expression that makes a timestamp column compare chronologically. */
   timeExpression(column: Column): string
   /** Returns the SQL type for a new column that stores values of this schema. */

@@ -43,14 +43,19 @@ export function dependenciesSql(table: TableName): string {
 
 /**
  * Selects the connections whose transactions have used other tables, but have not written to this one. A writer holds a
- * metadata lock on its table until it commits. A connection without any such lock may just not be instrumented. Writes
- * do not lock a view, so nothing is selected for one.
+ * metadata lock on its table until it commits. A connection without any such lock may just not be instrumented.
+ *
+ * Nothing is selected for a view, which writes do not lock, or if one of `columns` gets its values from applications,
+ * which may choose them before they write the row.
  */
-export function connectionsElsewhereSql({ schema, name }: TableName): string {
-  const isWriter = `LOWER(object_name) = LOWER(${mysql.escape(name)}) AND lock_type <> 'SHARED_READ'`
+export function connectionsElsewhereSql(table: TableName, columns: readonly string[]): string {
+  const isTable = isNamed('table_schema', 'table_name', table)
+  const isWriter = `LOWER(object_name) = LOWER(${mysql.escape(table.name)}) AND lock_type <> 'SHARED_READ'`
   return `SELECT processlist_id FROM performance_schema.threads JOIN performance_schema.metadata_locks ON owner_thread_id = thread_id
-    WHERE object_type = 'TABLE' AND instrumented = 'YES' AND EXISTS (
-      SELECT 1 FROM information_schema.tables WHERE ${isNamed('table_schema', 'table_name', { schema, name })} AND table_type = 'BASE TABLE')
+    WHERE object_type = 'TABLE' AND instrumented = 'YES'
+      AND EXISTS (SELECT 1 FROM information_schema.tables WHERE ${isTable} AND table_type = 'BASE TABLE')
+      AND NOT EXISTS (SELECT 1 FROM information_schema.columns WHERE ${isTable} AND column_name IN (${mysql.escape(['', ...columns])})
+        AND LOWER(CONCAT_WS(' ', extra, column_default)) NOT REGEXP 'auto_increment|current_timestamp')
     GROUP BY processlist_id HAVING NOT MAX(${isWriter})`
 }
 

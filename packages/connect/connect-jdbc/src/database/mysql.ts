@@ -322,7 +322,7 @@ class MysqlDatabase implements Database {
     if (page.length > 0) yield page
   }
 
-  async openTransactions(selection: Selection): Promise<OpenTransactions> {
+  async openTransactions(selection: Selection, columns: readonly string[]): Promise<OpenTransactions> {
     const [[isReadOnly] = []] = await queryRows(this.connection, 'SELECT @@read_only OR @@innodb_read_only')
     if (String(isReadOnly) === '1') return { hiddenBecause: 'the server is a read-only replica' }
     try {
@@ -330,7 +330,7 @@ class MysqlDatabase implements Database {
       const all = parseInnodbStatus(status, new Set())
       if (!isTable(selection) || 'hiddenBecause' in all || all.length === 0) return all
       // Without access to the performance schema, every transaction counts.
-      const elsewhere = await queryRows(this.connection, connectionsElsewhereSql(selection)).catch(() => [])
+      const elsewhere = await queryRows(this.connection, connectionsElsewhereSql(selection, columns)).catch(() => [])
       return parseInnodbStatus(status, new Set(elsewhere.map(([id]) => String(id))))
     } catch (error) {
       if (classifyError(error) === 'lost') throw error

@@ -23,6 +23,7 @@ import {
   withChange,
   withRecord,
 } from './applied.ts'
+import { isRepaired } from './change-event.ts'
 import { ChangeHistory, MAX_PAGES } from './change-history.ts'
 import type { ParsedRecord } from './key-changes.ts'
 import type { SinkConfig } from './sink-config.ts'
@@ -163,7 +164,8 @@ export class Progress {
         fresh.push(step)
       } else if (event.source === null && event.operation === 'delete' && record.offset === last.next) {
         // A tombstone belongs to the preceding delete event, unless compaction has removed records between them.
-        own.applied = withRecord(last, record, BEGINNING)
+        // A repairing source can write several, one for each encoding of the key.
+        own.applied = withRecord(last, record, isRepaired(record) ? last : BEGINNING)
         if (!last.skipsTombstone) fresh.push(step)
       } else if (
         found !== null &&

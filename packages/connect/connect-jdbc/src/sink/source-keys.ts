@@ -1,8 +1,8 @@
 // Lets a copy follow the key of its source table.
 //
-// The source writes nothing again for a renamed key column, so the sink renames its own. For any other key, the source
-// deletes all former keys and writes all rows again. Until then the copy has rows under both keys, and a redelivered
-// record can bring back either at any time. Neither key can be unique, so each gets an ordinary index.
+// For a new key, the source deletes all former keys and writes all rows again. Until then the copy has rows under both
+// keys, and a redelivered record can bring back either at any time. Neither key can be unique, so each gets an ordinary
+// index. A renamed key column is renamed in the copy, which keeps its primary key and needs no repair.
 import { crc32 } from 'node:zlib'
 import type { Logger, SinkRecord } from '@millrace/connect'
 import {

@@ -216,6 +216,20 @@ export function describeDuplicates(open: () => Promise<TestDatabase>): void {
       expect(await rowsOf('invalid_key')).toMatchObject([{ id: '1' }, { id: '3' }])
     })
 
+    it('skips all tombstones of a repeated delete', async () => {
+      const categories = await create('two_tombstones', [1])
+      categories.delete(1)
+      categories.insert(1, null)
+      categories.insert(2, null)
+      const headers = [{ key: '__connect.writer', schema: null, value: 'connect/shop' }]
+      const records = categories.records
+        .flatMap((record) => (record.value.value === null ? [record, record] : [record]))
+        .map((record) => ({ ...record, headers }))
+      await using run = await runSink(jdbcSink, config('insert'))
+      await run.put(from(0, [...records, ...records]))
+      expect(await rowsOf('two_tombstones')).toEqual(categories.expected)
+    })
+
     it.each(['creation', 'deletion'])('completes a key change whose %s was stored before a crash', async (half) => {
       const table = `only_${half}`
       const categories = await create(table, [1])

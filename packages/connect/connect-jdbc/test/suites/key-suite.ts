@@ -79,7 +79,7 @@ export function describeKeys(open: () => Promise<TestDatabase>): void {
       expect(await copies(records, 'shop, id, name')).toEqual(['a,1,new; a,2,old; b,1,last'])
     })
 
-    it('follows renamed key columns, for which the source writes no rows again', async () => {
+    it('follows renamed key columns without a repair', async () => {
       const { write, remove } = eventsOf(`renamed_${size}`)
       const records = [
         ...[1, 2, 3, 4].map((id) => write({ shop: 'a', id }, { name: 'old' })),
