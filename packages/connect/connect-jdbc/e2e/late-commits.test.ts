@@ -154,7 +154,10 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
     skip(name !== 'mysql', 'only MySQL instruments metadata locks by default')
     await database.query('ALTER TABLE orders MODIFY id BIGINT NOT NULL')
     await (await connect()).execute(`BEGIN; ${ELSEWHERE}`)
-    await using run = await runSource(jdbcSource, { ...settings('incrementing', null), 'incrementing.column.name': 'id' })
+    await using run = await runSource(jdbcSource, {
+      ...settings('incrementing', null),
+      'incrementing.column.name': 'id',
+    })
     await expect.poll(() => run.reports.statuses[0]).toContain('rows wait for the transaction')
   })
 

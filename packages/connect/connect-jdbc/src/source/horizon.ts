@@ -79,7 +79,7 @@ export class Horizon {
 
   private async list(database: Database): Promise<readonly OpenTransaction[]> {
     const { 'timestamp.column.name': times, 'incrementing.column.name': number } = this.config
-    const open = await database.openTransactions(this.selection, this.isTime ? times : [number ?? ''])
+    const open = await database.openTransactions(this.selection, this.isTime ? times : [number])
     // Any other transaction can take only higher numbers from now on, but PostgreSQL has already fixed its `now()`.
     if (!('hiddenBecause' in open)) return open.filter(({ hasWritten }) => hasWritten || this.isTime)
     if (this.isTime && this.config['timestamp.delay.interval.ms'] > 0) return []

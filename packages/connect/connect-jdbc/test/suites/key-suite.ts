@@ -106,7 +106,9 @@ export function describeKeys(open: () => Promise<TestDatabase>): void {
     it('follows a table that gets its first key', async () => {
       const { write, remove } = eventsOf(`first_${size}`)
       const rows = [1, 2, 3].map((id) => write({}, { id, name: 'old' }))
-      expect(await copies([...rows, write({ id: 1 }, { name: 'new' }), remove({ id: 2 })], 'id, name')).toEqual(['1,new; 3,old'])
+      expect(await copies([...rows, write({ id: 1 }, { name: 'new' }), remove({ id: 2 })], 'id, name')).toEqual([
+        '1,new; 3,old',
+      ])
     })
   })
 
