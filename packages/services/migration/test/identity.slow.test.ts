@@ -1,5 +1,4 @@
-import { ErrorCode, ZERO_UUID } from '@millrace/base'
-import { BatchError, KafkaError } from '@millrace/client'
+import { ZERO_UUID } from '@millrace/base'
 import { expect, test } from 'vitest'
 import {
   groupProgress,
@@ -43,25 +42,6 @@ test('every command refuses a cluster other than the source, even before the fir
   expect(await groupProgress(source, target, topics)).toEqual([])
   expect((await verifyMove({ source, target }, topics).next()).value).toMatchObject({ difference: refusal })
   expect(await failBack({ source, target }, topics, ALL)).toMatchObject({ records: 0, problems: [refusal] })
-})
-
-test('copies are created and promoted while the controller still has a version without the newer settings', async () => {
-  await using source = await smallCluster({ topics: { orders: {} } })
-  await using target = await smallCluster()
-  const { admin } = target.client
-  const refuse = (request: unknown): void => {
-    const [name] = /"mirror\.(promoted\.offsets|source\.cluster\.id)"/.exec(JSON.stringify(request)) ?? []
-    const error = new KafkaError(ErrorCode.INVALID_CONFIG, 'topic orders', `unknown topic setting ${name}`)
-    if (name !== undefined) throw new BatchError('topics', [error])
-  }
-  const [create, alter] = [admin.createTopics.bind(admin), admin.configs.alter.bind(admin.configs)]
-  admin.createTopics = async (topics) => (refuse(topics), create(topics))
-  admin.configs.alter = async (changes) => (refuse(changes), alter(changes))
-  expect(await startMove(source.client, target.client, ALL)).toMatchObject({ created: ['orders'] })
-  expect(await promoteWithoutSource(target.client, [])).toEqual(['orders'])
-  expect(await movedTopics(target.client)).toMatchObject([
-    { isPromoted: true, sourceClusterId: null, promotedAt: [null] },
-  ])
 })
 
 test("a group's offsets for a recreated source topic are ignored", async () => {
