@@ -1,10 +1,12 @@
 // Lets a copy follow the key of its source table.
 //
-// For a new key, the source deletes all former keys and writes all rows again. Until then the copy has rows under both
-// keys, and a redelivered record can bring back either at any time. Neither key can be unique, so each gets an ordinary
-// index. A renamed key column is renamed in the copy, which keeps its primary key and needs no repair.
+// For a new key, the source deletes all former keys and writes all rows again, in either order. Until then the copy has
+// rows under both keys, and a redelivered record can bring back either at any time. Neither key can be unique, so each
+// gets an ordinary index. Each row names the index of the key that last wrote it, and only that key deletes it.
+//
+// A renamed key column is renamed in the copy, which keeps its primary key and needs no repair.
 import { crc32 } from 'node:zlib'
-import type { Logger, SinkRecord } from '@millrace/connect'
+import { type Logger, type SinkRecord, STRING } from '@millrace/connect'
 import {
   type Column,
   type Constraints,
@@ -24,6 +26,8 @@ export interface KeyBinding {
   /** The columns of the key fields that have another name in the table. */
   readonly renamed: ReadonlyMap<LayoutField, Column>
   readonly isUnique: boolean
+  /** The field that names the key's index in each row, if the table has its column. */
+  readonly marker: LayoutField | null
 }
 
 export interface KeyedStep {
@@ -49,6 +53,7 @@ export interface CopyDefinition extends Pick<Constraints, 'references'> {
 
 /** The indexes that the sink has created for keys. Their names sort by age. */
 const INDEX_PREFIX = 'millrace_key_'
+const MARKER = '__millrace_key'
 const SAME_NAMES: KeyBinding['renamed'] = new Map()
 
 /** Matches the keys of one transaction's records with the indexes of their table. */
@@ -56,6 +61,8 @@ export class SourceKeys {
   private readonly copy: CopyDefinition
   private readonly deps: SourceKeysDeps
   private readonly primary: Index | undefined
+  /** The indexes that the sink has created, newest first. */
+  private readonly own: readonly Index[]
   /** The indexes by which records have found their rows, newest first. */
   private readonly keys: readonly Index[]
 
@@ -63,8 +70,10 @@ export class SourceKeys {
     this.copy = copy
     this.deps = deps
     this.primary = copy.indexes.find(({ kind }) => kind === 'primary')
-    const own = copy.indexes.filter(({ name }) => name.startsWith(INDEX_PREFIX))
-    this.keys = this.primary ? [this.primary] : own.toSorted((one, other) => other.name.localeCompare(one.name))
+    this.own = copy.indexes
+      .filter(({ name }) => name.startsWith(INDEX_PREFIX))
+      .toSorted((one, other) => other.name.localeCompare(one.name))
+    this.keys = this.primary ? [this.primary] : this.own
   }
 
   /** Returns the bindings of the layouts that need one. Throws if the table must be changed first, or cannot be. */
@@ -87,19 +96,27 @@ export class SourceKeys {
       const own = columns.filter((name) => names.includes(name) || !isVersionTime(findColumn(this.copy.columns, name)))
       return own.length === names.length && own.every((name) => names.includes(name))
     }
-    const isUnique = this.copy.indexes.some((index) => index.kind !== 'plain' && isKey(index))
-    return isUnique || this.keys.some(isKey) ? { renamed: SAME_NAMES, isUnique } : null
+    const index =
+      this.copy.indexes.find((candidate) => candidate.kind !== 'plain' && isKey(candidate)) ??
+      (layout.isDeletion ? this.own : this.keys).find(isKey)
+    return index === undefined ? null : this.binding(index, SAME_NAMES)
+  }
+
+  private binding({ name, kind }: Index, renamed: KeyBinding['renamed']): KeyBinding {
+    const marker = { name: MARKER, schema: STRING, of: () => name }
+    return { renamed, isUnique: kind !== 'plain', marker: this.columnOf(marker) === null ? null : marker }
   }
 
   private async follow(layout: Layout, record: SinkRecord, steps: readonly KeyedStep[]): Promise<KeyBinding | null> {
-    const renamed = this.keys.map((index) => this.renamedColumns(layout, index)).find(({ size }) => size > 0)
-    if (layout.isDeletion && renamed === undefined) return null
+    const index = this.keys.find((candidate) => this.renamedColumns(layout, candidate).size > 0)
+    if (layout.isDeletion && index === undefined) return null
     const problem = await this.deps.orderProblem(record)
     if (problem !== null) throw this.refusal(layout, problem)
-    if (renamed === undefined) return this.replaceKey(layout)
+    if (index === undefined) return this.replaceKey(layout)
+    const renamed = this.renamedColumns(layout, index)
     const last = steps.findLast((step) => step.layout?.isDeletion === false && this.mayUse(step.layout, renamed))
     if (last?.layout === layout) throw this.rename(renamed)
-    return { renamed, isUnique: this.primary !== undefined }
+    return this.binding(index, renamed)
   }
 
   /** Whether the key of a layout has one of these columns, under any name. The last such layout names them. */
@@ -160,9 +177,21 @@ export class SourceKeys {
       columns: own,
     }))
     throw change(`key ${key.map(({ name }) => name).join()}`, async () => {
+      const current = primary === null ? this.own[0] : indexes[0]
+      if (current !== undefined) await this.markRows(current.name)
       await database.replaceKey(table, { primary, indexes })
       log.info({ table: plainName(table), key: key.map(({ name }) => name) }, 'key replaced by an index')
     })
+  }
+
+  /** Notes the index of the current key in the rows. Under a primary key, all rows have that key. */
+  private async markRows(index: string): Promise<void> {
+    const { database } = this.deps
+    const [table, column] = [tableSql(database, this.copy.table), database.quote(MARKER)]
+    if (findColumn(this.copy.columns, MARKER) === null)
+      await database.execute(`ALTER TABLE ${table} ADD COLUMN ${column} ${database.typeFor(STRING, true)}`)
+    const unmarked = this.primary === undefined ? ` WHERE ${column} IS NULL` : ''
+    await database.execute(`UPDATE ${table} SET ${column} = '${index.replaceAll("'", "''")}'${unmarked}`)
   }
 
   /** Rows that were written without a key get no delete events, so the new key must already identify them. */

@@ -26,6 +26,7 @@ interface BoundField {
 interface Binding {
   readonly fields: readonly BoundField[]
   readonly columns: readonly Column[]
+  readonly keyLength: number
   readonly hasPlainIndex: boolean
 }
 
@@ -76,9 +77,10 @@ export class Target {
       throw new NeedsChange(`The table ${plainName(table)} does not exist.`, { kind: 'create', table, layout })
     }
     if (layout === null) return { record, table, operation: 'truncate', row: NO_ROW, oldKeys: [], hasMoved: false }
-    const { fields, columns, hasPlainIndex } = this.bindings.get(layout) ?? this.bind(this.columns, layout, record)
+    const { fields, columns, keyLength, hasPlainIndex } =
+      this.bindings.get(layout) ?? this.bind(this.columns, layout, record)
     const values = fields.map((bound) => this.convertValue(bound, bound.field.of(record, event.row)))
-    const row = { columns, values, keyLength: layout.keyLength, hasPlainIndex }
+    const row = { columns, values, keyLength, hasPlainIndex }
     if (layout.isDeletion) return { record, table, operation: 'delete', row, oldKeys: NONE, hasMoved: false }
     if (this.settings.findsOldRows && event.before !== null) {
       const before = fields.map((bound) => this.convertValue(bound, bound.field.of(record, event.before)) ?? null)
@@ -113,9 +115,13 @@ export class Target {
         `${lack} Add it, set auto.evolve=true, or choose the fields to store with fields.whitelist.`,
       )
     }
-    const fields = layout.fields.flatMap((field, at): BoundField | [] => {
+    // A write sets the marker, and a delete by a key that is not unique must match it.
+    const marker = layout.isDeletion && key?.isUnique === true ? null : (key?.marker ?? null)
+    const all = marker === null ? layout.fields : [...layout.fields, marker]
+    const keyLength = layout.isDeletion ? all.length : layout.keyLength
+    const fields = all.flatMap((field, at): BoundField | [] => {
       const column = columnOf(field) as Column
-      const isKey = at < layout.keyLength
+      const isKey = at < keyLength
       if (!isKey && column.isComputed === true) return []
       return {
         field,
@@ -135,7 +141,12 @@ export class Target {
         throw new RefusedError(
           `The fields ${own.map(({ field }) => field.name).join(' and ')} would share the column ${name} of ${plainName(table)}. Rename one with the transformation ReplaceField.`,
         )
-    const binding = { fields, columns: fields.map(({ column }) => column), hasPlainIndex: key?.isUnique === false }
+    const binding = {
+      fields,
+      columns: fields.map(({ column }) => column),
+      keyLength,
+      hasPlainIndex: key?.isUnique === false,
+    }
     this.bindings.set(layout, binding)
     return binding
   }

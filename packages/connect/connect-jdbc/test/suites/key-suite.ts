@@ -79,6 +79,20 @@ export function describeKeys(open: () => Promise<TestDatabase>): void {
       expect(await copies(records, 'shop, id, name')).toEqual(['a,1,new; a,2,old; b,1,last'])
     })
 
+    it('keeps the rows that a snapshot has written before the former keys are deleted', async () => {
+      const { write, remove } = eventsOf(`snapshot_${size}`)
+      const records = [
+        ...[1, 2, 3].map((id) => write({ id }, { email: `${id}@`, name: 'old' })),
+        ...[1, 2].map((id) => write({ email: `${id}@` }, { id, name: 'new' })),
+        ...[1, 2, 3].map((id) => remove({ id })),
+        write({ email: '4@' }, { id: 4, name: 'new' }),
+        remove({ email: '1@' }),
+        write({ id: 2 }, { email: '2@', name: 'back' }),
+        ...['2@', '4@'].map((email) => remove({ email })),
+      ]
+      expect(await copies(records, 'id, name')).toEqual(['2,back'])
+    })
+
     it('follows renamed key columns without a repair', async () => {
       const { write, remove } = eventsOf(`renamed_${size}`)
       const records = [
