@@ -1,4 +1,4 @@
-import { type Properties, type RecordToPut, runSink, type Schema, STRING } from '@millrace/connect'
+import { type RecordToPut, runSink, type Schema, STRING } from '@millrace/connect'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { jdbcSink } from '../../src/index.ts'
 import { change, envelope, INT32, struct, type TestDatabase } from './place.ts'
@@ -40,7 +40,7 @@ export function describeKeys(open: () => Promise<TestDatabase>): void {
     await database?.[Symbol.asyncDispose]()
   })
 
-  async function put(records: readonly RecordToPut[], { partitions = 1, settings = {} as Properties } = {}) {
+  async function put(records: readonly RecordToPut[], { partitions = 1, settings = {} } = {}) {
     const config = { 'connection.url': database.url, 'auto.create': 'true', 'auto.evolve': 'true', ...settings }
     await using run = await runSink(jdbcSink, config, {
       topics: { [records[0]?.topic ?? '']: { id: 'a', partitions } },
