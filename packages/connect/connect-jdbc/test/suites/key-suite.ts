@@ -128,10 +128,10 @@ export function describeKeys(open: () => Promise<TestDatabase>): void {
 
   describe('the key of a table stays as it is', () => {
     it('if the topic has several partitions, whose records have no order', async () => {
-      const { write } = eventsOf('spread')
+      const { write } = eventsOf('unordered')
       await put([write({ id: 1 })], { partitions: 2 })
       await expect(put([write({ code: 1 })], { partitions: 2 })).rejects.toThrow(/has the key code, .* 2 partitions/)
-      expect(await database.query('SELECT * FROM spread')).toEqual([{ id: '1' }])
+      expect(await database.query('SELECT * FROM unordered')).toEqual([{ id: '1' }])
     })
 
     it('if the new key does not tell rows apart that no event can delete', async () => {
