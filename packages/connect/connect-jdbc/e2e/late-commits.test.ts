@@ -21,7 +21,7 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
   const isPostgres = name === 'postgres'
   let database: ServerDatabase
   beforeAll(async () => {
-    database = await openServer(name)
+    database = await openServer(name, name === 'mysql' ? ['--performance-schema=ON'] : [])
     for (const user of ['reader', 'blind'])
       await database.query(`CREATE USER ${user} ${isPostgres ? 'PASSWORD' : 'IDENTIFIED BY'} 'secret'`)
     if (!isPostgres) await database.query('GRANT PROCESS ON *.* TO reader')
@@ -134,6 +134,39 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
     await expect.poll(() => run.reports.statuses[0]).toContain('rows wait for the transaction')
     await other.execute('COMMIT')
     expect(await ids(run, 2)).toEqual([3, 4])
+  })
+
+  it.for(MODES)('does not wait for a transaction without a metadata lock, in the mode %s', async (mode, { skip }) => {
+    skip(name !== 'mysql', 'only MySQL instruments metadata locks by default')
+    const other = await connect()
+    await other.execute(`BEGIN; SELECT * FROM orders; ${ELSEWHERE}`)
+    await database.query(INSERT)
+    await using run = await runSource(jdbcSource, settings(mode, null))
+    expect(await ids(run, 2)).toEqual([1, 2])
+    await other.execute(INSERT)
+    await database.query(INSERT)
+    await expect.poll(() => run.reports.statuses[0]).toContain('rows wait for the transaction')
+    await other.execute('COMMIT')
+    expect(await ids(run, 2)).toEqual([3, 4])
+  })
+
+  it('waits for a transaction of other tables if it may have chosen a number there', async ({ skip }) => {
+    skip(name !== 'mysql', 'only MySQL instruments metadata locks by default')
+    await database.query('ALTER TABLE orders MODIFY id BIGINT NOT NULL')
+    await (await connect()).execute(`BEGIN; ${ELSEWHERE}`)
+    await using run = await runSource(jdbcSource, {
+      ...settings('incrementing', null),
+      'incrementing.column.name': 'id',
+    })
+    await expect.poll(() => run.reports.statuses[0]).toContain('rows wait for the transaction')
+  })
+
+  it('does not wait for a backup', async ({ skip }) => {
+    skip(!isPostgres, 'InnoDB does not list read-only transactions')
+    await (await connect()).execute("SET application_name = 'pg_dump'; BEGIN READ ONLY; SELECT * FROM orders")
+    await database.query(INSERT)
+    await using run = await runSource(jdbcSource, settings('timestamp'))
+    expect(await ids(run, 2)).toEqual([1, 2])
   })
 
   it.for([

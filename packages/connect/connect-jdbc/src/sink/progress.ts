@@ -18,10 +18,12 @@ import {
   formatApplied,
   mayBeDuplicate,
   parseApplied,
+  repeatsLastChange,
   wasRead,
   withChange,
   withRecord,
 } from './applied.ts'
+import { isRepaired } from './change-event.ts'
 import { ChangeHistory, MAX_PAGES } from './change-history.ts'
 import type { ParsedRecord } from './key-changes.ts'
 import type { SinkConfig } from './sink-config.ts'
@@ -162,14 +164,18 @@ export class Progress {
         fresh.push(step)
       } else if (event.source === null && event.operation === 'delete' && record.offset === last.next) {
         // A tombstone belongs to the preceding delete event, unless compaction has removed records between them.
-        own.applied = withRecord(last, record, BEGINNING)
+        // A repairing source can write several, one for each encoding of the key.
+        own.applied = withRecord(last, record, isRepaired(record) ? last : BEGINNING)
         if (!last.skipsTombstone) fresh.push(step)
       } else if (
         found !== null &&
         isBefore(found, last.position) &&
         (await this.isRepeated(record, found, own.history))
-      )
-        own.applied = withRecord(last, record, { skipsTombstone: event.operation === 'delete' })
+      ) {
+        const repeats = isSentBack(record) ? last.repeats : (last.ties ?? 0) + 1
+        own.applied = { ...withRecord(last, record, { skipsTombstone: event.operation === 'delete' }), repeats }
+      } else if (repeatsLastChange(step, found, last))
+        own.applied = { ...withRecord(last, record, BEGINNING), repeats: (last.repeats ?? 1) - 1 }
       else {
         own.applied = withChange(last, record, found)
         if (found !== null) own.history.add(step, found, own.applied.position ?? found)
