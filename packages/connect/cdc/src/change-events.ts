@@ -12,13 +12,16 @@ import {
   type SourceRemoval,
   valueProblems,
 } from '@millrace/connect'
+import { Ancestry } from './ancestry.ts'
 import { ColumnRules, isRule } from './column-rules.ts'
 import { type EventConfig, SELECT_OVERRIDES } from './config.ts'
 import { Heartbeats } from './heartbeats.ts'
 import type { ClosedWindow } from './incremental-snapshot.ts'
+import { KEYED, KeySchemas } from './key-schemas.ts'
 import type { NameLister } from './missing-tables.ts'
 import { createFilter, compilePattern, splitName, topicName } from './names.ts'
-import { type ColumnIdentifier, PROTECTED, ProtectedColumns } from './protected-columns.ts'
+import { type NumberedTables, PROTECTED, ProtectedColumns } from './protected-columns.ts'
+import { RuleChanges } from './rule-changes.ts'
 import { SignalTable } from './signals.ts'
 import { TableEvents, type EventSettings, Clock } from './table-events.ts'
 import type { TableStates } from './table-states.ts'
@@ -47,7 +50,7 @@ interface StartOptions {
   /** Lists the names of the database. The columns of a table must be in their order. */
   readonly listNames: NameLister<'table' | 'column'>
   readonly includes: (path: Table['path']) => boolean
-  readonly identify?: ColumnIdentifier
+  readonly listNumbers?: () => Promise<NumberedTables>
 }
 
 /** The offset field that tells the next task that the offsets were reset. */
@@ -67,6 +70,8 @@ export class ChangeEvents {
   private readonly settings: EventSettings
   private readonly heartbeats: Heartbeats
   private readonly topics: TopicNames
+  private readonly ruleChanges: RuleChanges
+  private readonly ancestry = new Ancestry()
 
   /** Throws if a setting is invalid; `eventProblems` reports which one. */
   constructor(options: EventOptions) {
@@ -79,15 +84,18 @@ export class ChangeEvents {
     this.includes = includes
     this.heartbeats = new Heartbeats(config)
     this.topics = new TopicNames(config)
-    this.protectedColumns = new ProtectedColumns(config, properties)
+    this.protectedColumns = new ProtectedColumns(config, properties, this.ancestry)
+    this.ruleChanges = new RuleChanges(prefix, properties)
     const transactionTopic = topicName([prefix, config['topic.transaction']].join(delimiter))
     this.settings = {
       config,
       source,
       signals: this.signals,
       states: options.states,
-      rules: new ColumnRules(config, properties),
-      includesColumn: createFilter(config['column.include.list'], config['column.exclude.list']),
+      rules: new ColumnRules(config, properties, this.ancestry),
+      includesColumn: createFilter(config['column.include.list'], []),
+      excludesColumn: this.ancestry.inherited(compilePattern(config['column.exclude.list'])),
+      keySchemas: new KeySchemas(prefix),
       keyOf: keyColumns(config['message.key.columns']),
       skipped: new Set(config['skipped.operations']),
       hasTombstones: config['tombstones.on.delete'],
@@ -98,10 +106,10 @@ export class ChangeEvents {
   }
 
   /** Restores what the offsets record about tables, and checks it against the database. Call this before `table`. */
-  async start({ offsets, listNames, includes, identify }: StartOptions): Promise<void> {
-    const { topics, protectedColumns } = this
+  async start({ offsets, listNames, includes, listNumbers }: StartOptions): Promise<void> {
+    const { topics, protectedColumns, ruleChanges, ancestry } = this
     const { states, config } = this.options
-    topics.records.restore(offsets)
+    for (const { records } of [topics, this.settings.keySchemas]) records.restore(offsets)
     const tables = (await listNames('table', Number.MAX_SAFE_INTEGER)).map(splitName).filter(includes)
     const server = config['topic.prefix']
     const own = offsets.filter(({ sourcePartition }) => sourcePartition['server'] === server)
@@ -112,19 +120,30 @@ export class ChangeEvents {
     if (this.wasReset) for (const path of tables) if (!this.signals.has(path)) states?.mark(path.join('.'), 'gap')
     for (const path of topics.start(tables))
       if (own.length > 0) states?.mark(path.join('.'), 'unread', 'its topic name was also that of another table')
-    if (protectedColumns.hasRules)
-      await protectedColumns.start(offsets, await listNames('column', Number.MAX_SAFE_INTEGER), identify)
+    ruleChanges.records.restore(offsets)
+    const needsColumns = protectedColumns.hasRules || ruleChanges.changed.length > 0
+    const columns = needsColumns ? await listNames('column', Number.MAX_SAFE_INTEGER) : []
+    const numbered = needsColumns ? await listNumbers?.() : undefined
+    for (const { name, ancestors } of numbered?.tables ?? []) ancestry.set(name, ancestors)
+    if (protectedColumns.hasRules) await protectedColumns.start(offsets, columns, numbered)
+    const outdated = ruleChanges.apply(columns, ancestry)
+    for (const path of tables)
+      if (outdated.has(path.join('.')) && !this.signals.has(path))
+        states?.mark(path.join('.'), 'outdated', 'the rules for its columns have changed')
   }
 
   /** Puts the offsets that record facts about tables before the items, as `TableStates.saveWith` does. */
   saveWith<Item>(items: readonly Item[]): readonly (Item | SourcePosition | SourceRemoval)[] {
     if (items.length === 0) return items
-    const facts = [...this.topics.records.takeChanges(), ...this.protectedColumns.takeChanges()]
-    // A commit can end after any offset. The types must precede all others, and a reset must outlast its marks.
+    const owners = [this.topics.records, this.settings.keySchemas.records, this.protectedColumns]
+    const facts = owners.flatMap((owner) => owner.takeChanges())
+    // A commit can end after any offset. The types must precede all others. A reset and former rules must outlast
+    // their marks.
     const { typesOffset: types, wasReset } = this
     this.typesOffset = null
     if (types !== null && !wasReset) facts.unshift(types)
-    const own = types !== null && wasReset ? [types, ...items] : items
+    const late = [...(types !== null && wasReset ? [types] : []), ...this.ruleChanges.records.takeChanges()]
+    const own = late.length === 0 ? items : [...late, ...items]
     const rest = this.options.states?.saveWith(own) ?? own
     return facts.length === 0 ? rest : [...facts, ...rest]
   }
@@ -134,6 +153,7 @@ export class ChangeEvents {
    * expose a masked or excluded column.
    */
   table(table: Table): TableEvents {
+    this.ancestry.set(table.path.join('.'), table.ancestors ?? [])
     this.protectedColumns.check(table)
     return new TableEvents(table, this.topics.of(table.path), this.settings)
   }
@@ -165,15 +185,14 @@ export class ChangeEvents {
 
   /** Converts a chunk of an incremental snapshot to records. Call it when the chunk's window has closed. */
   *windowRecords(
-    { path, events, rows, errors = [], surplus = [] }: ClosedWindow,
+    { path, events, rows, errors = [], surplus = [], truncates }: ClosedWindow,
     { source, sourcePartition, offsetWith }: WindowPosition,
   ): Generator<SourceRecord, void, void> {
     // Report errors before emitting any row, so that the offset never moves past a row that fails the task.
     for (const error of errors) this.failed(error, { sourcePartition, sourceOffset: { table: path.join('.') } })
-    for (const key of surplus) {
-      const sourceOffset = offsetWith({})
-      yield* events.removal(key, { source, sourcePartition, sourceOffset, previousOffset: sourceOffset })
-    }
+    const change = { source, sourcePartition, sourceOffset: offsetWith({}), previousOffset: offsetWith({}) }
+    if (truncates === true) yield* events.removalOfAll(change)
+    for (const key of surplus) yield* events.removal(key, change)
     for (const { row, progress } of rows) {
       const sourceOffset = offsetWith(progress)
       const position = { sourcePartition, sourceOffset, previousOffset: sourceOffset }
@@ -212,7 +231,7 @@ export function offsetsAfterReset(offsets: readonly SourcePosition[]): readonly 
   const byServer = Map.groupBy(offsets, ({ sourcePartition }) => sourcePartition['server'] ?? null)
   return [...byServer].flatMap(([server, own]) => {
     const { sourcePartition, sourceOffset } = typesOffset(own, { server })
-    const facts = own.filter((offset) => [NAMED, ...PROTECTED].some((field) => field in offset.sourcePartition))
+    const facts = own.filter((offset) => [NAMED, KEYED, ...PROTECTED].some((field) => field in offset.sourcePartition))
     return [{ sourcePartition, sourceOffset: { ...sourceOffset, [WAS_RESET]: true } }, ...facts]
   })
 }

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { isUnavailable, type Properties, type Schema } from '@millrace/connect'
+import { Ancestry } from './ancestry.ts'
 import type { EventConfig } from './config.ts'
 import { compilePattern } from './names.ts'
 import type { Column } from './types.ts'
@@ -32,12 +33,12 @@ export class ColumnRules {
   /** The placeholder for a value that the database did not send. */
   private readonly placeholder: string | undefined
 
-  constructor(config: EventConfig, properties: Properties) {
+  constructor(config: EventConfig, properties: Properties, ancestry = new Ancestry()) {
     this.placeholder = properties['unavailable.value.placeholder']
     const named = Object.entries(properties).flatMap(([key, list]) => {
       const made = parseRule(key)
       if (made === null) return []
-      const pattern = compilePattern(list)
+      const pattern = isMaskRule(key) ? ancestry.inherited(compilePattern(list)) : compilePattern(list)
       return [{ ...made, matches: (name: string) => pattern(name) }]
     })
     const columns = compilePattern(config['column.propagate.source.type'])

@@ -67,6 +67,8 @@ export interface ChunkRequest {
 export interface ClosedWindow extends Pick<Chunk, 'path' | 'events' | 'errors'> {
   /** The keys to delete from the topic, because the table does not have them. */
   readonly surplus?: readonly Data[]
+  /** Whether a truncate event comes first. */
+  readonly truncates?: boolean
   /** The rows, each with the snapshot progress to store in its record's offset. */
   readonly rows: readonly { readonly row: Row; readonly progress: SourceMap }[]
 }

@@ -52,6 +52,11 @@ export function splitName(name: string): readonly [string, string] {
   return [name.slice(0, dot), name.slice(dot + 1)]
 }
 
+/** Returns the qualified name of a column's table. */
+export function tableOf(column: string): string {
+  return column.slice(0, column.lastIndexOf('.'))
+}
+
 /** A filter made of an optional include list and an exclude list. */
 export function createFilter(included: readonly string[], excluded: readonly string[]): Pattern {
   if (included.length > 0) return compilePattern(included)

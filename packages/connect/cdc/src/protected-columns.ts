@@ -1,7 +1,8 @@
 import type { Properties, SourcePosition } from '@millrace/connect'
+import type { Ancestry } from './ancestry.ts'
 import { isMaskRule } from './column-rules.ts'
 import type { EventConfig } from './config.ts'
-import { compilePattern, type Pattern, unmatchedEntries } from './names.ts'
+import { compilePattern, type Pattern, tableOf, unmatchedEntries } from './names.ts'
 import { TableRecords } from './table-records.ts'
 import type { Column, Table } from './types.ts'
 
@@ -24,10 +25,20 @@ type Origins = Readonly<Record<string, string>>
 type NamedColumn = Pick<Column, 'name' | 'numbers'>
 type Version = Pick<Table, 'path' | 'id' | 'isFollowed'> & { readonly columns: readonly NamedColumn[] }
 
-/** Returns the `id` of the table and the number of each column, given the qualified names of the columns. */
-export type ColumnIdentifier = (
-  names: readonly string[],
-) => Promise<readonly { readonly name: string; readonly id: number; readonly number: number }[]>
+/** The tables of a database that numbers its tables and columns. */
+export interface NumberedTables {
+  /** Identifies the server that gave the numbers. After a restore from a dump, they belong to other tables. */
+  readonly server: string
+  readonly tables: readonly {
+    readonly name: string
+    readonly id: number
+    readonly ancestors: readonly string[]
+    /** Whether its rows are those of its partitions. */
+    readonly isPartitioned: boolean
+    /** The number of each column, by its name. */
+    readonly numbers: Readonly<Record<string, number>>
+  }[]
+}
 
 /** A table that a DDL statement has created, altered or renamed. */
 export interface DerivedTable {
@@ -43,7 +54,9 @@ export interface DerivedTable {
   readonly isFirst: boolean
 }
 
-const OPTIONAL = 'column.rules.optional=true'
+export const OPTIONAL = 'column.rules.optional=true'
+/** The entry among the origins that names the server whose numbers they have. */
+const SERVER = 'server'
 
 /** Returns the settings that mask or exclude columns, each with its patterns. */
 export function hidingRules(properties: Properties): readonly (readonly [key: string, list: string])[] {
@@ -62,16 +75,18 @@ export class ProtectedColumns {
   /** The origins by the table's `id`, or by its name if it has none. */
   private readonly origins: TableRecords<Origins>
   private readonly rules: ReturnType<typeof hidingRules>
-  private readonly isHidden: Pattern
+  /** Returns the name under which a rule matches a column: its own, or that in an ancestor of its table. */
+  private readonly matchedName: (column: string) => string | undefined
   private readonly isIncluded: Pattern
   private readonly isOptional: boolean
 
-  constructor(config: EventConfig, properties: Properties) {
+  constructor(config: EventConfig, properties: Properties, ancestry: Ancestry) {
     this.seen = new TableRecords(config['topic.prefix'], PROTECTED[0])
     this.origins = new TableRecords(config['topic.prefix'], PROTECTED[1])
     this.rules = hidingRules(properties)
     this.hasRules = this.rules.length > 0
-    this.isHidden = compilePattern(this.rules.map(([, list]) => list))
+    const matches = compilePattern(this.rules.map(([, list]) => list))
+    this.matchedName = (column) => ancestry.namesOf(column).find(matches)
     const included = config['column.include.list']
     this.isIncluded = included.length === 0 ? () => true : compilePattern(included)
     this.isOptional = config['column.rules.optional']
@@ -83,11 +98,7 @@ export class ProtectedColumns {
   }
 
   /** Records the protected ones among all columns of the database, and throws if a rule has never matched a column. */
-  async start(
-    offsets: readonly SourcePosition[],
-    names: readonly string[],
-    identify?: ColumnIdentifier,
-  ): Promise<void> {
+  async start(offsets: readonly SourcePosition[], names: readonly string[], numbered?: NumberedTables): Promise<void> {
     for (const records of [this.seen, this.origins]) records.restore(offsets)
     this.checkRules(names)
     const tables = new Map<string, readonly string[]>()
@@ -102,12 +113,26 @@ export class ProtectedColumns {
     // A table that already looks like a newly protected one is neither its successor nor a later copy.
     for (const [table, current] of unseen)
       if (added.has(this.findOriginal(table, current) ?? '')) this.seen.set(table, { current, former: [] })
-    for (const { name, id, number } of (await identify?.(names.filter(this.isHidden))) ?? []) {
-      const [table, origins] = [tableOf(name), this.origins.all.get(String(id))]
-      // A table that has replaced another one is left to `check`, unless it has the protected columns in place.
-      if (origins !== undefined || this.findByNames(table, tables.get(table) ?? []) === null)
-        this.origins.set(String(id), { ...origins, [number]: name })
-    }
+    if (numbered !== undefined) this.recordNumbers(numbered, tables)
+  }
+
+  private recordNumbers({ server, tables }: NumberedTables, columns: ReadonlyMap<string, readonly string[]>): void {
+    if ((this.origins.all.get(SERVER)?.['id'] ?? server) !== server) this.origins.clear()
+    const partitioned = new Map(tables.filter((table) => table.isPartitioned).map((table) => [table.name, table]))
+    for (const table of tables)
+      for (const column of Object.keys(table.numbers)) {
+        const origin = this.matchedName(`${table.name}.${column}`)
+        if (origin === undefined) continue
+        // The rows of a partition can also be published as those of its table.
+        for (const { name, id, numbers } of [table, ...table.ancestors.flatMap((up) => partitioned.get(up) ?? [])]) {
+          const origins = this.origins.all.get(String(id))
+          const own = this.matchedName(`${name}.${column}`) ?? origin
+          // A table that has replaced another one is left to `check`, unless it has the protected columns in place.
+          if (origins !== undefined || name !== table.name || this.findByNames(name, columns.get(name) ?? []) === null)
+            this.origins.set(String(id), { ...origins, [String(numbers[column])]: own })
+        }
+      }
+    this.origins.set(SERVER, { id: server })
   }
 
   /** Throws if a version of a table may have the values of a protected column under a name that no rule matches. */
@@ -124,9 +149,10 @@ export class ProtectedColumns {
     const former = [...(seen?.former ?? []), ...(seen?.current ?? [])].filter((name) => !names.includes(name))
     this.seen.set(table, { current: names, former })
     const kept = Object.entries(origins ?? {}).filter(([key]) => !exposed.some((found) => found.key === key))
-    for (const { name, numbers } of columns)
-      if (numbers !== undefined && isCertain({ name, numbers }) && this.isHidden(`${table}.${name}`))
-        kept.push([String(numbers[0]), `${table}.${name}`])
+    for (const { name, numbers } of columns.filter(isCertain)) {
+      const origin = this.matchedName(`${table}.${name}`)
+      if (numbers !== undefined && origin !== undefined) kept.push([String(numbers[0]), origin])
+    }
     if (origins !== undefined || kept.length > 0) this.origins.set(String(id ?? table), Object.fromEntries(kept))
   }
 
@@ -223,6 +249,10 @@ export class ProtectedColumns {
     return null
   }
 
+  private isHidden(column: string): boolean {
+    return this.matchedName(column) !== undefined
+  }
+
   private hiddenIn(table: string, columns: readonly string[]): readonly string[] {
     return columns.filter((name) => this.isHidden(`${table}.${name}`))
   }
@@ -234,8 +264,4 @@ export class ProtectedColumns {
 
 function isCertain({ numbers }: NamedColumn): boolean {
   return numbers?.[0] === numbers?.[1]
-}
-
-function tableOf(column: string): string {
-  return column.slice(0, column.lastIndexOf('.'))
 }

@@ -31,7 +31,15 @@ export interface RepairsDeps {
   readonly context: Pick<SourceContext<EventConfig>, 'config' | 'log' | 'signal' | 'compare' | 'offsets'>
   readonly states: Pick<
     TableStates<unknown>,
-    'version' | 'repairable' | 'mark' | 'markId' | 'reasonsOf' | 'onRepaired' | 'onRepairFailed' | 'onRowsRead'
+    | 'version'
+    | 'repairable'
+    | 'mark'
+    | 'markId'
+    | 'reasonsOf'
+    | 'onRepaired'
+    | 'onRepairFailed'
+    | 'onRowsRead'
+    | 'setOutdated'
   >
   readonly source: RepairSource
 }
@@ -48,6 +56,8 @@ interface Job {
 interface Pause {
   readonly untilMs: number
   readonly backoffMs: number
+  /** The earliest time of a repair whose only reason is a cascade. */
+  readonly cascadeMs: number
   /** The ID of a mark that no further repair can end. */
   readonly settledId?: string | undefined
 }
@@ -59,6 +69,10 @@ const LOCKED_ATTEMPTS = 20
 const MANY_ROWS = 1_000
 /** After a repair, its table rests this many times as long as it took. Events in between share the next repair. */
 const PAUSE_FACTOR = 2
+/** Cascades recur in normal operation. On average, their comparisons read this many rows and records a second. */
+const CASCADE_ROWS_PER_SECOND = 2_000
+/** Each comparison connects and reads the catalog, which counts as this many rows. */
+const OVERHEAD_ROWS = 10_000
 const MAX_BACKOFF_MS = 300_000
 const SKIPS_TRUNCATES = 'skipped.operations contains t'
 const SHORTENED =
@@ -86,6 +100,8 @@ export class Repairs {
   private dueMs = 0
   private requestsDueMs = 0
   private progress = ''
+  /** The rows and records that the current repair has compared. */
+  private compared = 0
   private readonly pauses = new Map<string, Pause>()
 
   constructor(deps: RepairsDeps) {
@@ -136,11 +152,13 @@ export class Repairs {
     const { pauses, requests } = this
     const { states } = this.deps
     const startMs = performance.now()
-    for (const [table, { untilMs }] of pauses)
-      if (untilMs < startMs && states.markId(table) === undefined) pauses.delete(table)
+    for (const [table, { untilMs, cascadeMs }] of pauses)
+      if (Math.max(untilMs, cascadeMs) < startMs && states.markId(table) === undefined) pauses.delete(table)
+    const isCascade = (name: string): boolean => states.reasonsOf(name).join() === 'cascaded'
     const isDue = (name: string): boolean => {
-      const { untilMs = 0, settledId } = pauses.get(name) ?? {}
-      return requests.has(name) || (untilMs <= startMs && settledId !== states.markId(name))
+      const { untilMs = 0, cascadeMs = 0, settledId } = pauses.get(name) ?? {}
+      const dueMs = Math.max(untilMs, isCascade(name) ? cascadeMs : 0)
+      return requests.has(name) || (dueMs <= startMs && settledId !== states.markId(name))
     }
     const table = states.repairable.find(isDue)
     if (table === undefined) {
@@ -148,7 +166,13 @@ export class Repairs {
       return
     }
     const [markId, ended] = [states.markId(table), requests.begin(table)]
-    let pause: Omit<Pause, 'untilMs'> = { backoffMs: IDLE_MS }
+    // The tables with recent cascades share the rate.
+    const isResting = (name: string): boolean => (pauses.get(name)?.cascadeMs ?? 0) > startMs
+    const sharers = isCascade(table)
+      ? new Set([...states.repairable.filter(isCascade), ...pauses.keys().filter(isResting)]).size
+      : 0
+    let pause: Pick<Pause, 'backoffMs' | 'settledId'> = { backoffMs: IDLE_MS }
+    this.compared = 0
     try {
       if (yield* this.repair({ table, reasons: states.reasonsOf(table) })) states.onRepaired(table, markId)
     } catch (error) {
@@ -158,7 +182,9 @@ export class Repairs {
       pause = error instanceof KeptRows ? { ...pause, settledId: markId } : { backoffMs }
     }
     const endMs = performance.now()
-    pauses.set(table, { ...pause, untilMs: endMs + Math.max(pause.backoffMs, PAUSE_FACTOR * (endMs - startMs)) })
+    const untilMs = endMs + Math.max(pause.backoffMs, PAUSE_FACTOR * (endMs - startMs))
+    const cascadeMs = endMs + (1_000 * sharers * (OVERHEAD_ROWS + this.compared)) / CASCADE_ROWS_PER_SECOND
+    pauses.set(table, { ...pause, untilMs, cascadeMs })
     this.snapshot.skip()
     this.progress = ''
     ended()
@@ -166,7 +192,7 @@ export class Repairs {
 
   /** Returns false if the connector finishes the repair. */
   private async *repair(job: Job): Steps<boolean> {
-    const { context, source } = this.deps
+    const { context, source, states } = this.deps
     const { table, reasons } = job
     if (!(await source.tables()).includes(table)) return true
     await source.check?.(reasons)
@@ -180,8 +206,14 @@ export class Repairs {
     await using comparison = yield* this.compare(job)
     const { surplus, foreign } = comparison.counts
     const keepsSurplus = surplus > 0 && skipsTruncates && !reasons.includes('requested')
+    // A sink may still have the former key, so that its delete events also remove rows that have the new one.
+    const truncates =
+      comparison.hasKeylessRows && reasons.includes('rekeyed') && !skipsTruncates && this.wantsMissing(job)
+    if (truncates || (reasons.includes('rekeyed') && surplus > 0)) states.setOutdated(table, true)
     if (!keepsSurplus) yield* this.deleteSurplus(comparison, described)
+    if (truncates) yield { window: { path: described.table.path, events: described.events, rows: [], truncates } }
     yield* this.rereadDifferences(comparison, job)
+    states.setOutdated(table, false)
     if (keepsSurplus) throw new KeptRows(SKIPS_TRUNCATES)
     if (foreign > 0)
       throw new KeptRows(
@@ -198,6 +230,7 @@ export class Repairs {
     const { table, reasons } = job
     const markId = states.markId(table)
     const onProgress = (count: number): void => {
+      this.compared = count
       this.progress = `comparing ${table} with its topic (${count} rows and records read)`
     }
     onProgress(0)
@@ -211,8 +244,8 @@ export class Repairs {
       state.isTaken = true
       return await comparing
     } catch (error) {
-      // Rows that the topic has never had need no comparison.
-      if (!reasons.includes('unread') || !this.wantsMissing(job)) throw error
+      // A read of all rows needs no comparison.
+      if (!(reasons.includes('unread') || reasons.includes('outdated')) || !this.wantsMissing(job)) throw error
       yield* this.reread(job)
       states.onRowsRead(table, markId)
       throw error
@@ -233,11 +266,10 @@ export class Repairs {
   private async *rereadDifferences(comparison: TableComparison, job: Job): Steps {
     const { rows, counts } = comparison
     const withMissing = this.wantsMissing(job)
-    // A sink may still have the former key, so that its delete events also remove rows that have the new one.
-    const hasFormerKeys = job.reasons.includes('rekeyed') && counts.surplus > 0
+    const isOutdated = this.deps.states.reasonsOf(job.table).includes('outdated')
     const count = counts.changed + counts.missing
     // Reading in key order is faster, and mostly puts parent rows before their children.
-    if (withMissing && (hasFormerKeys || (count > MANY_ROWS && 2 * count > rows))) {
+    if (withMissing && (isOutdated || (count > MANY_ROWS && 2 * count > rows))) {
       yield* this.reread(job)
       return
     }

@@ -8,7 +8,9 @@ import {
   type Properties,
   type ReportLoss,
 } from '@millrace/connect'
+import { equivalentKeys, type KeySchemas } from './key-schemas.ts'
 import { adjustFieldName, adjustSchemaName, type Pattern } from './names.ts'
+import { OPTIONAL } from './protected-columns.ts'
 import { isSame, type CapturedColumn, rowMaker } from './rows.ts'
 import { envelopeSchema, struct } from './schemas.ts'
 import type { Change, Column, Operation, Row, Table } from './types.ts'
@@ -32,6 +34,8 @@ export interface EventSettings {
   readonly states: Pick<TableStates<unknown>, 'onTruncated'> | undefined
   readonly rules: ColumnRules
   readonly includesColumn: Pattern
+  readonly excludesColumn: Pattern
+  readonly keySchemas: KeySchemas
   readonly keyOf: (table: Table) => readonly Column[]
   readonly skipped: ReadonlySet<string>
   readonly hasTombstones: boolean
@@ -51,6 +55,8 @@ export class TableEvents {
   private readonly name: string
   private readonly capturedKey: readonly CapturedColumn[]
   private readonly keySchema: Schema | null
+  /** The other schemas that keys in the topic may have. */
+  private readonly otherKeys: readonly (Schema | null)[]
   private envelope!: Schema
   private captured!: readonly CapturedColumn[]
   private buildRow!: (row: Row) => Row
@@ -70,7 +76,13 @@ export class TableEvents {
     for (const column of this.keyColumns) settings.rules.checkKey(table.path, column)
     this.capturedKey = this.keyColumns.map((column) => this.captureColumn(column, column.schema))
     this.keySchema = this.capturedKey.length === 0 ? null : struct(this.schemaName('Key'), toFields(this.capturedKey))
-    const included = table.columns.filter(({ name }) => settings.includesColumn([...table.path, name].join('.')))
+    const knownKeys = settings.keySchemas.of(this.name)
+    this.checkExclusions(knownKeys)
+    this.otherKeys = knownKeys.filter((schema) => !isSame(schema, this.keySchema))
+    settings.keySchemas.add(this.name, this.keySchema)
+    const included = table.columns.filter(
+      ({ name }) => settings.includesColumn(`${this.name}.${name}`) && !settings.excludesColumn(`${this.name}.${name}`),
+    )
     this.buildSchemas(
       included.map((column) => ({
         ...this.captureColumn(column, column.schema),
@@ -108,6 +120,11 @@ export class TableEvents {
     return this.deletion(key, { ...change, operation: 'd', before, after: null })
   }
 
+  /** The truncate event of a repair. Nothing else removes the records from before the table had a key. */
+  removalOfAll(change: Omit<Change, 'operation' | 'before' | 'after'>): readonly SourceRecord[] {
+    return this.event('t', NOTHING, { ...change, operation: 't', before: null, after: null })
+  }
+
   /** Replaces the new row of a record that has not been returned yet. Has no effect on a delete. */
   replaceRow({ value: { value } }: SourceRecord, after: Row): void {
     const event = value as { after: Row | null } | null
@@ -117,6 +134,18 @@ export class TableEvents {
   /** Returns the reporter for a column's inexact values, if the column appears in the records of a task. */
   lossReporter(column: string): ReportLoss | undefined {
     return this.columns.has(column) ? lossReporter(this.settings.properties, `${this.name}.${column}`) : undefined
+  }
+
+  /** Keys keep their columns, so a new key, such as the unique index that replaces a primary key, can expose one. */
+  private checkExclusions(knownKeys: readonly (Schema | null)[]): void {
+    const { config, excludesColumn } = this.settings
+    if (knownKeys.length === 0 || config['column.rules.optional']) return
+    const knownFields = new Set(knownKeys.flatMap((key) => key?.fields ?? []).map(({ name }) => name))
+    for (const { column, field } of this.capturedKey)
+      if (excludesColumn(`${this.name}.${column}`) && !knownFields.has(field))
+        throw new Error(
+          `The excluded column ${this.name}.${column} has become part of the record key, which would have it in clear text. Name other columns in message.key.columns. If its values are not sensitive, set ${OPTIONAL} for one start.`,
+        )
   }
 
   private schemaName(end: string): string {
@@ -192,10 +221,13 @@ export class TableEvents {
     return records
   }
 
-  private deletion(key: Data, change: Change): readonly SourceRecord[] {
+  private deletion(key: Data, change: Change, otherKeys = this.otherKeys): readonly SourceRecord[] {
     if (!this.settings.hasTombstones || key === NOTHING) return this.event('d', key, change)
-    const records = this.event('d', key, { ...change, sourceOffset: change.previousOffset, endsTransaction: false })
-    return records.length === 0 ? [] : [...records, this.record(key, NOTHING, change)]
+    const early = { ...change, sourceOffset: change.previousOffset, endsTransaction: false }
+    const records = this.event('d', key, early)
+    const others = otherKeys.length === 0 ? [] : equivalentKeys(key, otherKeys)
+    const tombstones = others.map((other) => this.record(other, NOTHING, early))
+    return records.length === 0 ? [] : [...records, ...tombstones, this.record(key, NOTHING, change)]
   }
 
   /**
@@ -209,7 +241,8 @@ export class TableEvents {
       return { ...record, headers }
     }
     return [
-      ...this.deletion(oldKey, first).map(withHeader('__debezium.newkey', newKey)),
+      // Sinks join exactly these three records into one update, and a further tombstone would delete the row.
+      ...this.deletion(oldKey, first, []).map(withHeader('__debezium.newkey', newKey)),
       ...this.event('c', newKey, { ...change, before: null }).map(withHeader('__debezium.oldkey', oldKey)),
     ]
   }

@@ -31,13 +31,18 @@ export class TableRecords<Fact> {
     this.unsaved.add(table)
   }
 
+  clear(): void {
+    for (const table of this.facts.keys()) this.unsaved.add(table)
+    this.facts.clear()
+  }
+
   /** Returns the offsets that have changed since the last call. */
   takeChanges(): readonly (SourcePosition | SourceRemoval)[] {
     const tables = [...this.unsaved]
     this.unsaved.clear()
     return tables.map((table) => ({
       sourcePartition: { server: this.server, [this.field]: table },
-      sourceOffset: { json: JSON.stringify(this.facts.get(table)) },
+      sourceOffset: this.facts.has(table) ? { json: JSON.stringify(this.facts.get(table)) } : null,
     }))
   }
 }

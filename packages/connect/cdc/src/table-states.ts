@@ -1,10 +1,12 @@
 import { randomUUID } from 'node:crypto'
 import { EXACT_TYPES, type Logger, type SourceMap, type SourcePosition, type SourceRemoval } from '@millrace/connect'
+import { KEYED } from './key-schemas.ts'
 import { PROTECTED } from './protected-columns.ts'
 import { NAMED } from './topic-names.ts'
 import type { EventConfig } from './config.ts'
 import { compilePattern, type Pattern } from './names.ts'
 import { REQUEST } from './repair-requests.ts'
+import { RULES } from './rule-changes.ts'
 
 /** The offset field that marks an unfinished snapshot as the recovery from a gap in the database's log. */
 export const AFTER_GAP = 'snapshot_after_gap'
@@ -17,6 +19,8 @@ const WARNINGS = {
   missed: (names: string) => `the topic of ${names} may lack changes`,
   unread: (names: string) => `the topic of ${names} lacks rows that no snapshot has read`,
   altered: (names: string) => `the topic of ${names} may lack changes that ALTER TABLE made to its rows`,
+  outdated: (names: string) => `the topic of ${names} has outdated records of all rows`,
+  placeholder: (names: string) => `the topic of ${names} has placeholders for TOAST values`,
   rekeyed: (names: string) => `the topic of ${names} has rows under a former key`,
   doubled: (names: string) => `the topic of ${names} may have rows twice`,
   cascaded: (names: string) => `the topic of ${names} may lack changes of foreign keys with CASCADE or SET NULL`,
@@ -30,7 +34,7 @@ export type Reason = keyof typeof WARNINGS
 
 /** Whether a reason can leave rows that the table no longer has. A read ends the other reasons. */
 export function leavesSurplus(reason: Reason): boolean {
-  return reason !== 'unread' && reason !== 'altered'
+  return !['unread', 'altered', 'outdated', 'placeholder'].includes(reason)
 }
 
 /** The reasons that leave nothing but rows that were removed with their table or partition. */
@@ -101,7 +105,9 @@ export class TableStates<Position> {
 
   /** Whether a source partition stores the state of a table, rather than a position in the log. */
   static isState(sourcePartition: SourceMap): boolean {
-    return [MARK, READ, REQUEST, NAMED, ...PROTECTED, EXACT_TYPES].some((field) => field in sourcePartition)
+    return [MARK, READ, REQUEST, NAMED, KEYED, RULES, ...PROTECTED, EXACT_TYPES].some(
+      (field) => field in sourcePartition,
+    )
   }
 
   /** The tables whose read has begun and not finished. After a restart, the connector resumes or abandons each. */
@@ -175,6 +181,15 @@ export class TableStates<Position> {
     if (cause !== undefined || !reasons.has(reason))
       this.options.log.info({ table, ...(cause !== undefined && { reason: cause }) }, WARNINGS[reason](table))
     this.setMark(table, { id: randomUUID(), reasons: [...reasons.add(reason)] })
+  }
+
+  /** Records whether the running repair must read all rows, also after a restart. That is no new event. */
+  setOutdated(table: string, isOutdated: boolean): void {
+    const mark = this.marks.get(table)
+    if (mark === undefined || mark.reasons.includes('outdated') === isOutdated) return
+    const others = mark.reasons.filter((reason) => reason !== 'outdated')
+    const reasons = isOutdated ? [...others, 'outdated' as const] : others
+    this.setMark(table, reasons.length === 0 ? null : { id: mark.id, reasons })
   }
 
   /** Call this before the first row of a read of all rows, and before its truncate event. */
@@ -306,7 +321,8 @@ function parseReasons(text: SourceMap[string] | undefined): readonly Reason[] {
     .map((reason) => (Object.hasOwn(WARNINGS, reason) ? (reason as Reason) : 'missed'))
 }
 
-function formatNames(names: readonly string[]): string {
+/** Lists table names for the task status. */
+export function formatNames(names: readonly string[]): string {
   const more = names.length - MAX_NAMES
-  return names.slice(-MAX_NAMES).join(', ') + (more > 0 ? ` and ${more} others that the offsets list` : '')
+  return names.slice(-MAX_NAMES).join(', ') + (more > 0 ? ` and ${more} others` : '')
 }

@@ -12,6 +12,8 @@ export interface Table {
   readonly path: readonly [string, string]
   /** Identifies the table across renames, if the database has such a number. */
   readonly id?: number
+  /** The qualified names of the tables that it is a partition of, or inherits from. */
+  readonly ancestors?: readonly string[]
   /** Whether `ProtectedColumns.follow` has seen all DDL that led to this version. */
   readonly isFollowed?: boolean
   readonly columns: readonly Column[]

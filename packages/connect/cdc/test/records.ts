@@ -1,3 +1,4 @@
+import { inspect } from 'node:util'
 import type { SourceRecord, SourceRun } from '@millrace/connect'
 
 type ChangedRow = Readonly<Record<string, unknown>> | null
@@ -34,6 +35,12 @@ export function replay(records: readonly SourceRecord[], topic: string): readonl
     else rows.delete(key)
   }
   return [...rows.values()].toSorted((one, other) => Number(one?.['id']) - Number(other?.['id']))
+}
+
+/** Returns the records that compaction leaves. To it, keys with different schemas differ. */
+export function compact(records: readonly SourceRecord[]): readonly SourceRecord[] {
+  const last = new Map(records.map((record) => [`${record.topic} ${inspect(record.key, { depth: null })}`, record]))
+  return [...last.values()].filter((record) => valueOf(record) !== null)
 }
 
 /** Takes and commits the records that have arrived, and returns the task's status. */

@@ -82,7 +82,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
 
   it('warns if ALTER TABLE changes values, and not for other migrations', async () => {
     const changing = ['ADD n int DEFAULT 7', 'ADD n int AS (id + 1)', 'MODIFY price numeric(9,1)', 'MODIFY price text']
-    const harmless = ['ADD n int DEFAULT NULL', 'MODIFY price decimal(12,4), ADD KEY (price)', 'CHANGE id code bigint']
+    const harmless = ['ADD n int DEFAULT NULL', 'MODIFY price decimal(12,4), ADD KEY (price)', 'MODIFY id bigint']
     const clauses = [...changing, 'MODIFY price decimal(3,2)', ...harmless]
     await sql(...clauses.flatMap((_, at) => filled(`a${at}`, 'price decimal(9,2)', '12.34')))
     const statements = clauses.map((clause, at) =>

@@ -7,7 +7,7 @@ import { type TestDatabase, useDatabase } from './databases.ts'
 const TOPIC = 'shop.shop.orders'
 
 async function expectRepaired(database: TestDatabase, run: SourceRun): Promise<void> {
-  const rows = await database.run('SELECT * FROM shop.orders ORDER BY id')
+  const rows = await database.run('SELECT * FROM shop.orders ORDER BY 1')
   await expect.poll(() => drain(run).then(() => replay(database.topics, TOPIC))).toEqual(rows)
   await expect.poll(() => drain(run)).toMatch(/^reading changes [^;]*$/)
   expect(replay(database.topics, TOPIC)).toEqual(rows)
@@ -44,6 +44,8 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its MariaDB
       'd10 r30',
     ],
     ['', 'ALTER TABLE orders ADD size int DEFAULT 5', 't r r'],
+    [KEY, 'ALTER TABLE orders RENAME COLUMN id TO code', 'd d r r'],
+    ['', 'ALTER TABLE orders ADD PRIMARY KEY (id)', 't r r'],
     ['', 'TRUNCATE orders; INSERT INTO orders VALUES (20, 1)', 't c'],
   ])('with (%s) after %s, by the events %s', async (constraints, statements, expected) => {
     await database.empty('x')
@@ -58,16 +60,38 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its MariaDB
     await expectRepaired(database, run)
   })
 
-  it('after a cascade whose foreign key is gone when the connector starts again', async () => {
+  it.each([
+    'ALTER TABLE shop.orders DROP FOREIGN KEY orders_ibfk_1',
+    'RENAME TABLE shop.users TO shop.people',
+    'ALTER TABLE shop.users RENAME TO shop.people',
+  ])('after a cascade and %s while the connector is stopped', async (statement) => {
     await createShop(database, `${OWNED} ON DELETE CASCADE`)
     const first = await database.source('shop')
     await first.take(4)
     await drain(first)
     await first.stop()
-    await database.run('DELETE FROM shop.users WHERE id = 1', 'ALTER TABLE shop.orders DROP FOREIGN KEY orders_ibfk_1')
+    await database.run('DELETE FROM shop.users WHERE id = 1', statement)
     await using second = await database.source('shop', {}, { offsets: first.offsets })
     await expectRepaired(database, second)
     expect(eventsIn(database.topics, TOPIC)).toEqual(['r10', 'r20', 'd10'])
+  })
+
+  it('after frequent cascades, which share comparisons', async () => {
+    await createShop(database, `${OWNED} ON DELETE CASCADE`)
+    await database.run(
+      'USE shop',
+      'INSERT INTO users SELECT * FROM seq_3_to_40',
+      'INSERT INTO orders SELECT -seq, seq FROM seq_3_to_40',
+    )
+    const repairs: number[] = []
+    const log = (_: string, event: string): void =>
+      void (event === 'a topic was repaired' && repairs.push(performance.now()))
+    await using run = await database.source('shop', {}, { log })
+    await run.take(80)
+    for (let id = 3; id <= 40; id++)
+      await database.run(`DELETE FROM shop.users WHERE id = ${id}`).then(() => drain(run))
+    await expectRepaired(database, run)
+    expect(repairs.filter((ms, at) => ms - (repairs[at - 1] ?? -Infinity) < 5_000)).toEqual([])
   })
 
   it('after a restart during the repair', async () => {

@@ -1,7 +1,7 @@
 import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { drain, valueOf } from '../../cdc/test/records.ts'
+import { drain, replay, valueOf } from '../../cdc/test/records.ts'
 import { createDatabase, type Database, startServer, streaming } from './databases.ts'
 
 const MASK = { 'column.mask.with.3.chars': 'public.users.email' }
@@ -75,6 +75,73 @@ describe.skipIf(!HAS_SERVERS)('a masked column', () => {
     const steps = clauses.map((clause, at) => `${alter(clause)} INSERT INTO users (id) VALUES (${at + 2});`)
     const run = await after(database, `${steps.join('')} INSERT INTO users (id) VALUES (9)`)
     expect([await outcome(database, run), leaks(database)]).toEqual(['', false])
+  })
+
+  it.each([
+    ['users', 'false', /^$/],
+    ['users', 'true', /^$/],
+    ['users_eu', 'true', /public.users_eu.email has become public.users.email/],
+  ])('is not exposed by a rule for %s, with publish.via.partition.root=%s', async (table, viaRoot, expected) => {
+    await using database = await createDatabase(
+      server,
+      `CREATE TABLE users (id integer PRIMARY KEY, email text) PARTITION BY RANGE (id);
+       CREATE TABLE users_eu PARTITION OF users FOR VALUES FROM (0) TO (5); INSERT INTO users VALUES (1, 'secret')`,
+    )
+    const settings = { 'column.mask.with.3.chars': `public.${table}.email`, 'publish.via.partition.root': viaRoot }
+    const run = await database.read(settings)
+    await streaming(run).catch(() => undefined)
+    await database.sql.query(`CREATE TABLE users_us PARTITION OF users DEFAULT; INSERT INTO users VALUES (9, 'secret')`)
+    expect(await outcome(database, run)).toMatch(expected)
+    expect(leaks(database)).toBe(false)
+  })
+
+  it.each([
+    ['column.mask.with.3.chars', { email: '***' }],
+    ['column.exclude.list', {}],
+  ])('leaves the last records of its rows when %s is added, and returns when it is removed', async (key, hidden) => {
+    await using database = await createDatabase(server, USERS)
+    const [row] = (await database.sql.query<Record<string, unknown>>('SELECT id, contact, visits FROM users')).rows
+    let run = await streaming(await database.read())
+    for (const [settings, email] of [
+      [{ [key]: 'public.users.email' }, hidden],
+      [{}, { email: 'secret'.repeat(1_000) }],
+    ] as const) {
+      await run.stop()
+      const next = (run = await database.read(settings, { offsets: run.offsets }))
+      await expect
+        .poll(() => drain(next).then(() => replay(database.topics, 't.public.users')))
+        .toEqual([{ ...row, ...email }])
+      await expect.poll(() => drain(next)).toMatch(/^reading changes at [^;]*$/)
+    }
+    await run.stop()
+  })
+
+  it('stops the task if it is excluded, and becomes the key', async () => {
+    await using database = await createDatabase(
+      server,
+      "CREATE TABLE users (id integer PRIMARY KEY, email text NOT NULL UNIQUE); INSERT INTO users VALUES (1, 'secret')",
+    )
+    const run = await streaming(await database.read({ 'column.exclude.list': 'public.users.email' }))
+    await database.sql.query(`${alter('DROP CONSTRAINT users_pkey')} INSERT INTO users VALUES (9, 'secret too')`)
+    const error = await outcome(database, run)
+    expect(JSON.stringify(database.topics.map(({ key }) => key?.value))).not.toContain('secret')
+    expect(error).toContain('public.users.email')
+  })
+
+  it('lets the task continue after a dump was restored to a server that gives its OID to another table', async () => {
+    const [users, orders] = ['users (id integer PRIMARY KEY, email text)', 'orders (id integer PRIMARY KEY, note text)']
+    await using one = await startServer('postgres')
+    await using other = await startServer('postgres')
+    await using before = await createDatabase(one, `CREATE TABLE ${users}; CREATE TABLE ${orders}`)
+    await using restored = await createDatabase(other, `CREATE TABLE ${orders}; CREATE TABLE ${users}`)
+    const oid = async ({ sql }: Database, table: string): Promise<unknown> =>
+      (await sql.query('SELECT $1::regclass::oid', [table])).rows
+    expect(await oid(restored, 'orders')).toEqual(await oid(before, 'users'))
+    const first = await streaming(await before.read(MASK))
+    await first.stop()
+    await restored.sql.query("INSERT INTO orders VALUES (1, 'public'); INSERT INTO users VALUES (9, 'secret')")
+    const run = await restored.read(MASK, { offsets: first.offsets })
+    expect([await outcome(restored, run), leaks(restored)]).toEqual(['', false])
   })
 
   it('lets the task continue when a rule matches its new name', async () => {

@@ -1,7 +1,7 @@
 import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { drain, eventsIn, replay } from '../../cdc/test/records.ts'
+import { changeOf, compact, drain, eventsIn, replay } from '../../cdc/test/records.ts'
 import { connectTo, createDatabase, type Database, recordsAfterSearches, startServer, streaming } from './databases.ts'
 
 const TOPIC = 't.public.items'
@@ -47,16 +47,17 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
     expect(events().map(([operation]) => operation)).toEqual(expected.split(' ').map(([operation]) => operation))
   })
 
-  it.each(['TRUNCATE items; INSERT INTO items VALUES (3, 30)', 'ALTER TABLE items ADD size integer DEFAULT 5'])(
-    'without a key, after %s',
-    async (migration) => {
-      await using database = await createDatabase(server, ITEMS.replace(' PRIMARY KEY', ''))
-      await using run = await streaming(await database.read())
-      await database.sql.query(migration)
-      await expectRepaired(database, run)
-      expect(eventsIn(database.topics, TOPIC)).toContain('t')
-    },
-  )
+  it.each([
+    'TRUNCATE items; INSERT INTO items VALUES (3, 30)',
+    'ALTER TABLE items ADD size integer DEFAULT 5',
+    'ALTER TABLE items ADD PRIMARY KEY (id)',
+  ])('without a key, after %s', async (migration) => {
+    await using database = await createDatabase(server, ITEMS.replace(' PRIMARY KEY', ''))
+    await using run = await streaming(await database.read())
+    await database.sql.query(migration)
+    await expectRepaired(database, run)
+    expect(eventsIn(database.topics, TOPIC)).toContain('t')
+  })
 
   it('without a key, which gets a replica identity only when it needs one, and is not locked', async () => {
     const logs =
@@ -71,12 +72,40 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
       DELETE FROM items WHERE id = 1; SELECT pg_stat_force_next_flush()`)
     await recordsAfterSearches(run)
     expect(await full()).toEqual([])
+    await expect
+      .poll(() => drain(run))
+      .toContain('; warning: the updates and deletes of public.items are not published')
     await backup.end()
     await expectRepaired(database, run)
     expect(await full()).toEqual([{ relname: 'items' }])
     await database.sql.query('DELETE FROM items')
     expect(eventsIn(await run.take(1), TOPIC)).toEqual(['d'])
   })
+
+  it('after an update whose TOAST value could not be selected', async () => {
+    await using database = await createDatabase(
+      server,
+      `${ITEMS}; ALTER TABLE items ADD body text, ALTER body SET STORAGE EXTERNAL; UPDATE items SET body = repeat('x', 9000)`,
+    )
+    await using run = await streaming(await database.read())
+    const migration = await connectTo(server, database.sql.database)
+    await migration.query('BEGIN; UPDATE items SET price = 1 WHERE id = 1; COMMIT; BEGIN; LOCK TABLE items')
+    expect(changeOf((await run.take(1))[0]!)[1]?.['body']).toBe('__debezium_unavailable_value')
+    await migration.end()
+    await expectRepaired(database, run)
+  })
+
+  it.each(['ALTER id TYPE bigint', 'ALTER id SET DEFAULT 0', 'RENAME id TO code'])(
+    'also when it is compacted, after %s',
+    async (clause) => {
+      await using database = await createDatabase(server, ITEMS)
+      await using run = await streaming(await database.read())
+      await database.sql.query(`ALTER TABLE items ${clause}`)
+      await recordsAfterSearches(run)
+      await database.sql.query('DELETE FROM items')
+      await expect.poll(() => drain(run).then(() => compact(database.topics))).toEqual([])
+    },
+  )
 
   it('after its slot was lost', async () => {
     await using database = await createDatabase(server, ITEMS)
@@ -113,7 +142,7 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
   it.each([
     'VACUUM FULL items',
     'ALTER TABLE items ADD note text',
-    'ALTER TABLE items RENAME id TO code',
+    'ALTER TABLE items ALTER id SET DEFAULT 0',
     'REINDEX TABLE CONCURRENTLY items',
   ])('without any record after %s', async (statement) => {
     await using database = await createDatabase(server, ITEMS)

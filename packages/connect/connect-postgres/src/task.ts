@@ -31,7 +31,7 @@ import { AddedTables } from './snapshot/added-tables.ts'
 import type { PendingSnapshot } from './snapshot/pending-snapshot.ts'
 import type { Snapshot } from './snapshot/snapshot.ts'
 import { slotLostError, prepareStart } from './start.ts'
-import { columnIdentifier, missingTables, nameLister, tableFilter } from './tables/table-filter.ts'
+import { missingTables, nameLister, numberedTables, tableFilter } from './tables/table-filter.ts'
 import { slotHorizon, tablesBefore } from './tables/current-tables.ts'
 import { setIdentities } from './tables/identity-autoset.ts'
 import { KnownTables } from './tables/known-tables.ts'
@@ -142,7 +142,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     const includes = tableFilter(context.config, events)
     const offsets = await context.offsets()
     states.restore(offsets)
-    await events.start({ offsets, listNames: nameLister(sql), includes, identify: columnIdentifier(sql) })
+    await events.start({ offsets, listNames: nameLister(sql), includes, listNumbers: () => numberedTables(sql) })
     this.isOnStandby = await isInRecovery(sql)
     await setIdentities(sql, context.config, includes)
     const publications = await preparePublications(sql, context, includes)

@@ -71,7 +71,7 @@ export interface CompareOptions {
   readonly hasNewKey: boolean
   /** Whether a key can be surplus although its last record does not name this connector as its writer. */
   readonly ownsAllKeys: boolean
-  /** Called about once a second with the number of rows and records that have been read. */
+  /** Called about once a second, and at the end, with the number of rows and records that have been read. */
   readonly onProgress: (count: number) => void
 }
 
@@ -86,6 +86,8 @@ export interface TableComparison extends AsyncDisposable {
   readonly counts: Readonly<Record<'surplus' | 'foreign' | 'missing' | 'changed', number>>
   /** Whether retention has deleted records, so that consumers may have surplus keys that the topic no longer shows. */
   readonly isShortened: boolean
+  /** Whether the topic has records without a key that no truncate event has followed. */
+  readonly hasKeylessRows: boolean
   /**
    * Yields the surplus keys. A key whose row was written after the comparison is left out. This holds
    * only if each batch is requested in `poll` between two transactions, and that call returns its delete events.

@@ -196,8 +196,8 @@ const CASES = SETUPS.flatMap((setup) =>
     .flatMap(aclsFor)
     .map((acl, index) => ({ setup, index, ...acl })),
 ).filter(({ setup, principal, resourceName, operation }) => {
-  // Only a repair reads the output of a source.
-  if (resourceName === 'out' && ['read', 'describe-configs'].includes(operation)) return false
+  // Only a database source reads and reconfigures its output.
+  if (resourceName === 'out' && ['read', 'describe-configs', 'alter-configs'].includes(operation)) return false
   if (setup === 'one user, at least once') return operation === 'write' && resourceName !== 'dead'
   return setup === 'one user' || principal !== 'User:worker'
 })

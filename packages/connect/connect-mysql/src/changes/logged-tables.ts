@@ -123,7 +123,7 @@ export class LoggedTables {
   async applyDdl(statement: Statement, coordinates: BinlogCoordinates): Promise<readonly TableChange[]> {
     const { events, versions, foreignKeys, onCascade } = this.deps
     await foreignKeys.reload(computeEffects(statement, () => []).map(({ path }) => path))
-    for (const path of foreignKeys.affectedByDropped(statement)) onCascade(path)
+    for (const path of foreignKeys.affectedBefore(statement)) onCascade(path)
     const changes = versions.applyDdl(statement, coordinates)
     if (events.protectedColumns.hasRules)
       events.protectedColumns.follow(await this.derivedTables(statement, changes, coordinates))

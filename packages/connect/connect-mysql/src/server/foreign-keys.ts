@@ -1,7 +1,8 @@
 import { isSameList } from '@millrace/base'
 import type { Path } from '../statements/alter-table.ts'
+import { computeEffects } from '../statements/effects.ts'
 import { readPath, readStatement, type Statement } from '../statements/statement.ts'
-import { splitAtCommas, Tokens } from '../statements/tokens.ts'
+import { splitAtCommas, type Token, Tokens } from '../statements/tokens.ts'
 import { listTables, quotedName } from '../tables/catalog.ts'
 import type { Database } from './connection.ts'
 import { orNull } from './errors.ts'
@@ -55,14 +56,20 @@ export class ForeignKeys {
   }
 
   /**
-   * The captured tables that a key may have changed before this statement dropped it. The catalog no longer had the key
-   * if the connector was behind.
+   * The captured tables that a key may have changed before this statement dropped it or renamed its parent. If the
+   * connector was behind, the catalog no longer had the key as it was.
    */
-  affectedByDropped(statement: Statement): readonly Path[] {
-    if (this.isLogged || statement.kind !== 'alter') return []
-    const drops = (word: string): boolean => statement.clauses.some((clause) => new Tokens(clause).skip('DROP', word))
-    if (!drops('FOREIGN') && !drops('CONSTRAINT')) return []
-    return [...[statement.to].filter(this.includes), ...this.affected(statement.to, null)]
+  affectedBefore(statement: Statement): readonly Path[] {
+    if (this.isLogged) return []
+    const drops = (clause: readonly Token[]): boolean =>
+      ['FOREIGN', 'CONSTRAINT'].some((word) => new Tokens(clause).skip('DROP', word))
+    const children = statement.kind === 'alter' && statement.clauses.some(drops) ? [statement.to] : []
+    const moved = computeEffects(statement, () => []).flatMap(({ kind, path }) => (kind === 'moved' ? [path] : []))
+    const descendants = [...children, ...moved].flatMap((path) => {
+      const referenced = this.to(path).flatMap((key) => key.referenced)
+      return [...this.affected(path, null), ...this.affected(path, referenced)]
+    })
+    return unique([...children.filter(this.includes), ...descendants])
   }
 
   /** The keys that refer to a table. */

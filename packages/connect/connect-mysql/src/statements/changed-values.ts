@@ -29,13 +29,12 @@ export function rowEffect(history: readonly TableShape[], { clauses, isLenient }
     if (origin === undefined) return isComputed === true || !now.isOptional || now.isNumbered === true
     return isComputed === true || !keepsValues(origin, now, isLenient === true)
   }
-  // A read would write the rows under their converted keys, and leave the old ones in the topic.
-  if (before.columns.length > 0 && key.some(changesValues)) return 'rekeyed'
   // Consumers have the values of a renamed column under its former name.
   const isRenamed = ({ old, now }: DraftColumn): boolean => old !== null && old.toLowerCase() !== now.name.toLowerCase()
-  return columns.some((column) => changesValues(column) || (isRenamed(column) && !key.includes(column)))
-    ? 'altered'
-    : null
+  const changed = columns.filter((column) => changesValues(column) || isRenamed(column))
+  // A read would write the rows under their new keys, and leave the old ones in the topic.
+  if (before.columns.length > 0 && key.some((column) => changed.includes(column))) return 'rekeyed'
+  return changed.length > 0 ? 'altered' : null
 }
 
 /** Whether list partitions get new values. The server deletes the rows of any value that the statement omits. */

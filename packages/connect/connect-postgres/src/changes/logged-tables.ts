@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import {
   type ChangeEvents,
   type TableEvents,
@@ -175,11 +176,12 @@ export class LoggedTables {
     const table = includes(path) ? await this.capture(logged, transaction) : null
     const name = table === null || isForSignals ? null : tableKey(path)
     const needsRead = name === null || this.topics.has(name) ? () => true : await this.arrivalOf(logged, transaction)
-    if (name !== null && hasOtherKey(this.tables.get(id)?.table ?? null, table, logged))
+    if (name !== null && hasOtherKey(this.tables.get(id)?.table ?? null, table))
       this.deps.states.mark(path.join('.'), 'rekeyed')
     this.tables.set(id, { logged, transaction, table, name, needsRead })
     const names = name === null || transaction === null ? null : await this.deps.loggedNames(logged, transaction)
-    if (names !== null && this.files.onDescribed(id, names)) this.deps.states.mark(path.join('.'), 'altered')
+    const reason = names === null ? null : this.files.onDescribed(id, names)
+    if (reason !== null) this.deps.states.mark(path.join('.'), reason)
     this.described = id
     return table !== null
   }
@@ -247,12 +249,10 @@ export class LoggedTables {
   }
 }
 
-/** Whether a table's key has changed, and not only its names. A catalog search misses a key that is soon replaced. */
-function hasOtherKey(before: CapturedTable | null, after: CapturedTable | null, { columns }: LoggedTable): boolean {
-  const [former, current] = [before, after].map((table) => table?.events.keyColumns.map(({ name }) => name))
-  if (former === undefined || current === undefined) return false
-  const isLeft = (name: string): boolean => !current.includes(name) && columns.some((column) => column.name === name)
-  return former.length !== current.length || former.some(isLeft)
+/** Whether a table's key has other fields. A catalog search misses a key that is soon replaced. */
+function hasOtherKey(before: CapturedTable | null, after: CapturedTable | null): boolean {
+  const [former, current] = [before, after].map((table) => new Set(table?.events.keyColumns.map(({ name }) => name)))
+  return before !== null && after !== null && !isDeepStrictEqual(former, current)
 }
 
 /**

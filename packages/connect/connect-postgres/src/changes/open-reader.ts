@@ -52,7 +52,7 @@ export function openReader(
     readsIncluded,
     log: context.log,
     repair: repairs.snapshot,
-    toast: 'unavailable.value.placeholder' in context.properties ? null : new ToastValues(sql, context.log),
+    toast: 'unavailable.value.placeholder' in context.properties ? null : new ToastValues(sql, context.log, states),
     async describe(table, transaction, earlier) {
       if (transaction !== null) await untilVisible(sql, transaction, table.id)
       return readableTable(sql, { config, events }, table, earlier)

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Row } from '@millrace/cdc'
+import type { Row, TableStates } from '@millrace/cdc'
 import type { Logger, SourceRecord } from '@millrace/connect'
 import { type Client, escapeIdentifier, escapeLiteral, type QueryArrayResult } from 'pg'
 import { asLostConnection, LostConnection } from '../server/errors.ts'
@@ -24,16 +24,19 @@ const VISIBILITY_ATTEMPTS = 50
 
 /**
  * Replaces the placeholders of unchanged TOAST values with the values that their rows have now. If a value has changed
- * since, the record of that change follows. A row that is gone keeps its placeholder.
+ * since, the record of that change follows. A row that is gone keeps its placeholder. One that cannot be read now is
+ * left to a repair.
  */
 export class ToastValues {
   private readonly sql: Client
   private readonly log: Logger
+  private readonly states: TableStates<number>
   private readonly updates: IncompleteUpdate[] = []
   /** The tables whose last query has failed, so that each failure is logged once. */
   private readonly failing = new WeakSet<CapturedTable>()
 
-  constructor(sql: Client, log: Logger) {
+  constructor(sql: Client, log: Logger, states: TableStates<number>) {
+    this.states = states
     this.sql = sql
     this.log = log
   }
@@ -58,6 +61,7 @@ export class ToastValues {
         if (!this.failing.has(table))
           this.log.warn({ table: table.path.join('.'), error }, 'unchanged TOAST values cannot be selected')
         this.failing.add(table)
+        this.states.mark(table.path.join('.'), 'placeholder')
       }
   }
 
@@ -68,7 +72,11 @@ export class ToastValues {
     for (let attempt = 1; ; attempt++) {
       const isUnseen = await unseenTransactions(this.sql)
       const seen = updates.filter(({ transaction }) => !isUnseen(transaction))
-      if (seen.length === updates.length || attempt === VISIBILITY_ATTEMPTS) return seen
+      if (seen.length === updates.length || attempt === VISIBILITY_ATTEMPTS) {
+        for (const { table, transaction } of updates)
+          if (isUnseen(transaction)) this.states.mark(table.path.join('.'), 'placeholder')
+        return seen
+      }
       await sleep(VISIBILITY_MS)
     }
   }

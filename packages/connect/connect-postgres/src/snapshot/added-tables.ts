@@ -100,6 +100,7 @@ export class AddedTables {
   private unconfirmed: readonly { readonly id: number; readonly lsn: number }[]
   private nextSearchMs = 0
   private hasSearched = false
+  private identityWarning = ''
   /** A signaling table that existed at startup. It may contain old signals, which were handled long ago. */
   private oldSignals: number | null = null
   /** The tables that cannot be read yet, by OID. */
@@ -147,6 +148,7 @@ export class AddedTables {
     return (
       (unpublished.length === 0 ? '' : `; warning: not in the publication, and not read: ${unpublished.join(', ')}`) +
       rejected.join('') +
+      this.identityWarning +
       (locked.length === 0 ? '' : `; waiting for the transactions that write to ${locked.join(', ')}`)
     )
   }
@@ -160,7 +162,7 @@ export class AddedTables {
   private async find(): Promise<void> {
     const { context, publications, sql, log } = this.deps
     const begin = performance.now()
-    if (publications.own !== null) await addIdentities(sql, context, publications.own.names[1])
+    if (publications.own !== null) this.identityWarning = await addIdentities(sql, context, publications.own.names[1])
     const findings = await this.search.find()
     const hasChanges = findings !== null && this.search.hasChanges(findings)
     const pauseMs = Math.min(PAUSE_PER_SEARCH * (performance.now() - begin), MAX_PAUSE_MS)

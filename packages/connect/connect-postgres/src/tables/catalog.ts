@@ -50,7 +50,13 @@ export interface ReadableTable extends Table {
 /** The SQL condition for tables that can be published and are not system tables. */
 export const IS_USER_TABLE = "relpersistence = 'p' AND nspname !~ '^pg_' AND nspname <> 'information_schema'"
 
+/** Selects the qualified names of the tables that a table is a partition of, or inherits from. It takes no lock. */
+export const ANCESTORS = (id: string): string => `ARRAY(WITH RECURSIVE up (id) AS (
+    SELECT inhparent FROM pg_inherits WHERE inhrelid = ${id} UNION SELECT inhparent FROM pg_inherits JOIN up ON inhrelid = id)
+  SELECT (SELECT s.nspname || '.' || a.relname FROM pg_class a JOIN pg_namespace s ON s.oid = a.relnamespace WHERE a.oid = id) FROM up)`
+
 interface ColumnRow {
+  readonly ancestors: readonly string[]
   readonly name: string
   readonly number: number
   /** Whether every Relation message that has a later column has this one too. */
@@ -69,6 +75,7 @@ interface ColumnRow {
 const COLUMNS = `
   SELECT attname AS name, atttypid AS type, attnotnull AS required, attgenerated <> '' AS generated,
     CASE attgenerated WHEN '' THEN pg_get_expr(adbin, 0) END AS default, attnum AS number,
+    ${ANCESTORS('$1')} AS ancestors,
     NOT attisdropped AND attgenerated = '' AND NOT EXISTS
       (SELECT FROM pg_publication_rel r WHERE prrelid = $1 AND to_jsonb(r) ->> 'prattrs' IS NOT NULL) AS "isAlwaysLogged"
   FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
@@ -137,6 +144,7 @@ export async function readableTable(
   return {
     id: logged.id,
     path: logged.path,
+    ancestors: columns.rows[0]?.ancestors ?? [],
     key,
     hasDeferrableKey,
     columns: made.map(({ column }, at) => ({ ...column, numbers: numbers(at) })),

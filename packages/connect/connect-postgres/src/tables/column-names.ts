@@ -62,12 +62,14 @@ export function findReused(now: string, { seen, logged }: { readonly seen: strin
   return after.findLastIndex((hash, at) => hash !== DROPPED && hash !== before[at] && dropped.includes(hash)) + 1
 }
 
-/** Whether a column has different names in two versions. `key` lists the numbers of the columns to leave out. */
-export function hasRename(one: string, other: string, key = '1'): boolean {
-  const [names, numbers] = [split(other), key.split(' ').map(Number)]
-  return split(one).some(
-    (hash, at) => hash !== DROPPED && ![hash, DROPPED].includes(names[at] ?? hash) && !numbers.includes(at + 1),
+/** Returns what the renames between two versions do to a topic. `key` lists the numbers of the key columns. */
+export function renameEffect(one: string, other: string, key = '1'): 'rekeyed' | 'altered' | null {
+  const names = split(other)
+  const renamed = split(one).flatMap((hash, at) =>
+    hash === DROPPED || [hash, DROPPED].includes(names[at] ?? hash) ? [] : String(at + 1),
   )
+  if (renamed.length === 0) return null
+  return key.split(' ').some((number) => renamed.includes(number)) ? 'rekeyed' : 'altered'
 }
 
 function split(hashes: string): readonly string[] {

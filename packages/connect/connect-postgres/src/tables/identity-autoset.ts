@@ -1,11 +1,11 @@
-import { type Pattern, compilePattern } from '@millrace/cdc'
+import { type Pattern, compilePattern, formatNames } from '@millrace/cdc'
 import type { SourceContext } from '@millrace/connect'
 import { type Client, escapeIdentifier } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 import { IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
-import { qualifiedName } from './published-tables.ts'
-import { HAS_IDENTITY } from './replica-identity.ts'
+import { leafPartitionsSql, qualifiedName } from './published-tables.ts'
+import { HAS_IDENTITY, HAS_VIRTUAL_COLUMN } from './replica-identity.ts'
 import { commitTableDdl, runTableDdl, type TableRef } from './table-ddl.ts'
 import { wantsRows } from './table-filter.ts'
 
@@ -48,31 +48,41 @@ export async function setIdentities(
   }
 }
 
-/** Selects the tables of the publication `$1` that had updates or deletes, and whose identity nobody has chosen. */
+/** Selects the tables of the publication `$1` that had updates or deletes, unless a user chose to publish none. */
 const CHANGED = `
-  SELECT c.oid AS id, ARRAY[nspname, relname]::text[] AS path
+  SELECT c.oid AS id, ARRAY[nspname, relname]::text[] AS path,
+    relkind = 'r' AND relreplident = 'd' AND NOT ${HAS_VIRTUAL_COLUMN('c')} AND pg_has_role(relowner, 'USAGE') AS "isSettable"
   FROM pg_publication p JOIN pg_publication_rel ON prpubid = p.oid JOIN pg_class c ON c.oid = prrelid
   JOIN pg_namespace n ON n.oid = relnamespace
-  WHERE pubname = $1 AND relkind = 'r' AND relreplident = 'd' AND NOT ${HAS_IDENTITY('c')}
-    AND pg_has_role(relowner, 'USAGE') AND pg_stat_get_tuples_updated(c.oid) + pg_stat_get_tuples_deleted(c.oid) > 0`
+  WHERE pubname = $1 AND relreplident <> 'n' AND (relkind = 'p' OR NOT ${HAS_IDENTITY('c')})
+    AND EXISTS (SELECT FROM unnest(ARRAY(${leafPartitionsSql('c.oid')}) || c.oid) part
+      WHERE pg_stat_get_tuples_updated(part) + pg_stat_get_tuples_deleted(part) > 0)`
 
 /**
  * Gives REPLICA IDENTITY FULL to the tables whose updates or deletes are lost, because `publication` publishes only
- * inserts. The next search moves such a table to the other publication, and reads it again.
+ * inserts. The next search moves such a table to the other publication, and reads it again. Returns a suffix for the
+ * task status that names the tables that keep losing changes.
  */
 export async function addIdentities(
   sql: Client,
   { config, log }: Pick<SourceContext<PostgresConfig>, 'config' | 'log'>,
   publication: string,
-): Promise<void> {
-  if (config['skipped.operations']?.some((skipped) => /^[udt]$/.test(skipped)) === true || !wantsRows(config)) return
-  const { rows } = await sql.query<TableRef>(queryWithTimeout(CHANGED, [publication]))
+): Promise<string> {
+  const skipped = config['skipped.operations'] ?? []
+  if (skipped.includes('u') && skipped.includes('d')) return ''
+  const { rows } = await sql.query<TableRef & { isSettable: boolean }>(queryWithTimeout(CHANGED, [publication]))
+  const mayRead = wantsRows(config) && !skipped.some((operation) => /^[udt]$/.test(operation))
   const isExcluded = compilePattern(config['reread.exclude.list'])
-  for (const table of rows.filter(({ path }) => !isExcluded(path.join('.')))) {
+  const left: string[] = []
+  for (const table of rows) {
     // Without NOWAIT, each attempt would stall the table's readers, for as long as a backup holds it.
-    const name = `ONLY ${qualifiedName(table)}`
-    const statement = `${IDLE_TIMEOUT}; LOCK TABLE ${name} NOWAIT; ALTER TABLE ${name} REPLICA IDENTITY FULL`
-    if ((await unlessLocked(sql, () => runTableDdl(sql, [table], queryWithTimeout(statement)))) !== null)
-      log.info({ table: table.path.join('.') }, 'a table without a primary key was given REPLICA IDENTITY FULL')
+    const [name, target] = [table.path.join('.'), `ONLY ${qualifiedName(table)}`]
+    const statement = `${IDLE_TIMEOUT}; LOCK TABLE ${target} NOWAIT; ALTER TABLE ${target} REPLICA IDENTITY FULL`
+    const alter = (): Promise<void> => runTableDdl(sql, [table], queryWithTimeout(statement))
+    if (table.isSettable && mayRead && !isExcluded(name) && (await unlessLocked(sql, alter)) !== null)
+      log.info({ table: name }, 'a table without a primary key was given REPLICA IDENTITY FULL')
+    else left.push(name)
   }
+  if (left.length === 0) return ''
+  return `; warning: the updates and deletes of ${formatNames(left)} are not published: add a primary key, with REPLICA IDENTITY DEFAULT`
 }

@@ -4,7 +4,7 @@ export const IDENTITY_INDEX = (table: string): string =>
      AND CASE ${table}.relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident ELSE false END)`
 
 /** PostgreSQL 18 cannot publish a virtual generated column, and so rejects a replica identity that contains one. */
-const HAS_VIRTUAL_COLUMN = (table: string): string =>
+export const HAS_VIRTUAL_COLUMN = (table: string): string =>
   `EXISTS (SELECT FROM pg_attribute WHERE attrelid = ${table}.oid AND attgenerated = 'v' AND NOT attisdropped)`
 
 /** Whether PostgreSQL allows updates and deletes on a published table. */

@@ -3,7 +3,7 @@ import type { Horizon } from '../replication/position.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 import { isMissing } from '../server/errors.ts'
 import { unlessLocked } from '../server/locks.ts'
-import { type ColumnNames, countColumns, currentNames, findReused, hasRename, withNames } from './column-names.ts'
+import { type ColumnNames, countColumns, currentNames, findReused, renameEffect, withNames } from './column-names.ts'
 import { keyNumbers } from './table-keys.ts'
 import { type NamedTable, packJson, partitionId, unpackJson } from './topic-tables.ts'
 
@@ -178,16 +178,16 @@ export class TableFiles {
     if (stored !== null) this.store({ ...stored, emptied: { ...stored.emptied, [id]: emptied } })
   }
 
-  /** Records the column names of a Relation message. Returns whether an earlier message had other names. */
-  onDescribed(id: number, hashes: string): boolean {
+  /** Records the column names of a Relation message. Returns a reason if an earlier message had other names. */
+  onDescribed(id: number, hashes: string): FileReason | null {
     const { stored } = this
-    if (stored === null) return false
+    if (stored === null) return null
     const [seen, logged] = [stored.columns?.[id] ?? '', stored.logged?.[id] ?? '']
     if (withNames(hashes, seen) !== seen) {
       this.justLogged[id] = withNames(hashes, logged)
       this.store({ ...stored, logged: { ...stored.logged, ...this.justLogged } })
     }
-    return hasRename(hashes, logged, stored.keys?.[id])
+    return renameEffect(hashes, logged, stored.keys?.[id])
   }
 
   /** Compares the catalog with the stored state. Returns null if they agree. */
@@ -217,22 +217,21 @@ export class TableFiles {
   apply({ tables, files, columns, keys, changes }: FileFindings): ReadonlyMap<NamedTable, FileReason> {
     const { truncated = [], emptied = {}, columns: seen = {}, logged = {} } = this.stored ?? {}
     const reasons = new Map<NamedTable, FileReason>()
+    const formerKeys = this.stored?.keys ?? keys
     for (const table of tables) {
       const { id } = table
       const [now, former] = [columns[id] ?? '', { seen: seen[id] ?? '', logged: logged[id] ?? '' }]
-      const isRenamed = !this.unused.has(id) && Object.values(former).some((names) => hasRename(now, names, keys[id]))
-      if (isRenamed || findReused(now, former) > 0) reasons.set(table, 'altered')
+      const effects = Object.values(former).map((names) => renameEffect(now, names, keys[id]))
+      if (id in seen && formerKeys[id] !== keys[id]) effects.push('rekeyed')
+      const effect = this.unused.has(id) ? null : (effects.find((one) => one === 'rekeyed') ?? effects.find(Boolean))
+      if (effect || findReused(now, former) > 0) reasons.set(table, effect ?? 'altered')
     }
     for (const { table, filledColumn, rewrite, isReplaced } of changes) {
       const [count = 0, truncation = null] = emptied[table.id] ?? []
-      if (truncated.includes(table.id)) continue
+      if (truncated.includes(table.id) || reasons.get(table) === 'rekeyed') continue
       if (truncation === null ? isReplaced : (rewrite ?? truncation) !== truncation) reasons.set(table, 'missed')
       else if (filledColumn > count && !reasons.has(table)) reasons.set(table, 'altered')
     }
-    const formerKeys = this.stored?.keys ?? keys
-    for (const table of tables)
-      if (table.id in seen && formerKeys[table.id] !== keys[table.id] && !this.unused.has(table.id))
-        reasons.set(table, 'rekeyed')
     const intact = new Set(tables.filter((table) => !reasons.has(table)).map(({ id }) => id))
     for (const id of this.unused) if (!intact.has(id)) this.unused.delete(id)
     const newer = Object.entries({ emptied: { ...this.justEmptied }, logged: { ...this.justLogged } })

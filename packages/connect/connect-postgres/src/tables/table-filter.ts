@@ -1,8 +1,8 @@
-import { type ChangeEvents, type ColumnIdentifier, createFilter, MissingTables, type NameLister } from '@millrace/cdc'
+import { type ChangeEvents, createFilter, MissingTables, type NameLister, type NumberedTables } from '@millrace/cdc'
 import type { Client } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 import { queryWithTimeout } from '../server/connection.ts'
-import { IS_USER_TABLE } from './catalog.ts'
+import { ANCESTORS, IS_USER_TABLE } from './catalog.ts'
 import type { CurrentTable } from './current-tables.ts'
 
 /** Returns a predicate for the captured tables. */
@@ -60,8 +60,15 @@ export function nameLister(sql: Client): NameLister<keyof typeof LISTS> {
   }
 }
 
-export function columnIdentifier(sql: Client): ColumnIdentifier {
-  const text = `SELECT ${COLUMN} AS name, attrelid AS id, attnum AS number ${FROM_COLUMNS} AND ${COLUMN} IN (SELECT unnest($1::text[]))`
-  return async (names) =>
-    (await sql.query<{ name: string; id: number; number: number }>(queryWithTimeout(text, [names]))).rows
+const NUMBERS = `
+  SELECT nspname || '.' || relname AS name, pg_class.oid AS id, relkind = 'p' AS "isPartitioned",
+    ${ANCESTORS('pg_class.oid')} AS ancestors,
+    (SELECT coalesce(json_object_agg(attname, attnum), '{}') FROM pg_attribute
+     WHERE attrelid = pg_class.oid AND attnum > 0 AND NOT attisdropped) AS numbers
+  ${FROM} ${WHERE}`
+
+export async function numberedTables(sql: Client): Promise<NumberedTables> {
+  const system = await sql.query<{ id: string }>('SELECT system_identifier::text AS id FROM pg_control_system()')
+  const { rows } = await sql.query<NumberedTables['tables'][number]>(queryWithTimeout(NUMBERS))
+  return { server: system.rows[0]?.id ?? '', tables: rows }
 }

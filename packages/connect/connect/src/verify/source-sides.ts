@@ -1,4 +1,4 @@
-import type { OpenSourceTable, SourceTable, SourceVerifier } from '../verifier.ts'
+import type { OpenSourceTable, RowChange, SourceTable, SourceVerifier } from '../verifier.ts'
 import type { Sides, TopicChange } from './comparison.ts'
 import type { KeyVerdict, TableRow } from './round.ts'
 import type { Session } from './session.ts'
@@ -85,8 +85,10 @@ export class SourceSides implements Sides {
         const { name, format } = this.byTopic.get(record.topic) as FollowedTable
         if (this.problems.has(name)) continue
         const change = await format.toChange(record).catch((error: unknown) => this.unreadable(name, record, error))
+        if (change?.change.kind === 'truncate') this.withKeyless.delete(name)
         if (change === null) this.withKeyless.add(name)
-        else changes.push({ ...change, at: this.topics.recordPosition(record) })
+        else if (this.repaired === undefined) changes.push({ ...change, at: this.topics.recordPosition(record) })
+        else changes.push({ ...change, change: alone(change.change), at: this.topics.recordPosition(record) })
       }
       yield changes
     }
@@ -124,6 +126,10 @@ export class SourceSides implements Sides {
   /** Whether something other than compaction has deleted the oldest records of a table's topic. */
   isShortened({ format }: FollowedTable): boolean {
     return this.topics.shortened.has(format.topic)
+  }
+
+  hasKeylessRows(table: string): boolean {
+    return this.withKeyless.has(table)
   }
 
   formatKey(table: string, key: string): string {
@@ -164,4 +170,10 @@ export class SourceSides implements Sides {
     this.problems.set(table, `offset ${offset} of ${topic}-${partition} cannot be read: ${reason}`)
     return null
   }
+}
+
+/** Makes a placeholder differ from the large value that it stands for, whose record compaction will remove. */
+function alone(change: RowChange): RowChange {
+  if (change.kind !== 'write' || !change.row.cells.includes(false)) return change
+  return { ...change, row: { ...change.row, cells: change.row.cells.map((cell) => (cell === false ? '' : cell)) } }
 }

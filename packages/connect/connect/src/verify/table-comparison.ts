@@ -28,10 +28,9 @@ export async function compareTable(
 ): Promise<TableComparison> {
   await using stack = new AsyncDisposableStack()
   const session = new Session({ signal, timeoutMs: deps.timeoutMs, rest: () => null, isReconfigured: () => false })
-  stack.adopt(
-    setInterval(() => onProgress(session.counts.rows + session.counts.records), PROGRESS_MS),
-    clearInterval,
-  )
+  const report = (): void => onProgress(session.counts.rows + session.counts.records)
+  stack.defer(report)
+  stack.adopt(setInterval(report, PROGRESS_MS), clearInterval)
   const verifier = await session.open(stack, deps.openVerifier(signal))
   const openTopics: SourceDeps['openTopics'] = (named) => deps.openTopics(session, named)
   const sides = await SourceSides.of(session, { ...deps, verifier, openTopics, repaired: { table, hasNewKey } })
@@ -54,6 +53,7 @@ export async function compareTable(
     rows: comparison.report()[0]?.rows ?? 0,
     counts,
     isShortened: sides.isShortened(followed),
+    hasKeylessRows: sides.hasKeylessRows(table),
     surplusKeys: () => surplusKeys(followed, { batches: inBatches(comparison, isSurplus), sides, flush: deps.flush }),
     async *locators({ withMissing }) {
       const isWanted = ({ kind, place }: Suspect): boolean => place !== null && (withMissing || kind !== 'missing')

@@ -83,8 +83,8 @@ const TRANSACTIONS: Grant = ['transactional-id', '{transactionalId}', ['write'],
 const SOURCE: Grant = [
   'topic',
   '{outputs}',
-  ['create', 'write', 'read', 'describe-configs'],
-  'The output of a source, which a repair reads',
+  ['create', 'write', 'read', 'describe-configs', 'alter-configs'],
+  'The output of a source. A repair reads it, and a table that loses its key ends its compaction',
 ]
 const SINK: readonly Grant[] = [
   ['topic', '{topics}', ['read'], 'The input of a sink'],
