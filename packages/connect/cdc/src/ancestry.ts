@@ -1,4 +1,4 @@
-import { type Pattern, tableOf } from './names.ts'
+import type { Pattern } from './names.ts'
 
 /** Knows the tables that each table is a partition or child of. It has their masks and exclusions too. */
 export class Ancestry {
@@ -11,8 +11,11 @@ export class Ancestry {
 
   /** Returns the qualified names of a column in its own table and in the ancestors. */
   namesOf(column: string): readonly string[] {
-    const table = tableOf(column)
-    return [column, ...(this.ancestors.get(table) ?? []).map((ancestor) => ancestor + column.slice(table.length))]
+    const names = [column]
+    // Any dot can end the table's name, because the column's name may have dots too.
+    for (let at = column.indexOf('.'); at >= 0; at = column.indexOf('.', at + 1))
+      for (const ancestor of this.ancestors.get(column.slice(0, at)) ?? []) names.push(ancestor + column.slice(at))
+    return names
   }
 
   /** Extends a pattern for columns to the tables that inherit them. */

@@ -29,6 +29,8 @@ type Version = Pick<Table, 'path' | 'id' | 'isFollowed'> & { readonly columns: r
 export interface NumberedTables {
   /** Identifies the server that gave the numbers. After a restore from a dump, they belong to other tables. */
   readonly server: string
+  /** Whether the server has the connector's position. One that lacks it may be a copy with the same identity. */
+  readonly hasPosition: boolean
   readonly tables: readonly {
     readonly name: string
     readonly id: number
@@ -116,8 +118,8 @@ export class ProtectedColumns {
     if (numbered !== undefined) this.recordNumbers(numbered, tables)
   }
 
-  private recordNumbers({ server, tables }: NumberedTables, columns: ReadonlyMap<string, readonly string[]>): void {
-    if ((this.origins.all.get(SERVER)?.['id'] ?? server) !== server) this.origins.clear()
+  private recordNumbers({ server, hasPosition, tables }: NumberedTables, columns: ReadonlyMap<string, readonly string[]>): void {
+    if (!hasPosition || (this.origins.all.get(SERVER)?.['id'] ?? server) !== server) this.origins.clear()
     const partitioned = new Map(tables.filter((table) => table.isPartitioned).map((table) => [table.name, table]))
     for (const table of tables)
       for (const column of Object.keys(table.numbers)) {

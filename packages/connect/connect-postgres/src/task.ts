@@ -3,6 +3,7 @@ import {
   AFTER_GAP,
   ChangeEvents,
   hasElapsed,
+  type NumberedTables,
   readNextChunk,
   type Repairs,
   runHeartbeatQuery,
@@ -142,7 +143,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     const includes = tableFilter(context.config, events)
     const offsets = await context.offsets()
     states.restore(offsets)
-    await events.start({ offsets, listNames: nameLister(sql), includes, listNumbers: () => numberedTables(sql) })
+    const listNumbers = (): Promise<NumberedTables> => numberedTables(sql, context.config['slot.name'])
+    await events.start({ offsets, listNames: nameLister(sql), includes, listNumbers })
     this.isOnStandby = await isInRecovery(sql)
     await setIdentities(sql, context.config, includes)
     const publications = await preparePublications(sql, context, includes)

@@ -167,6 +167,28 @@ const HARMFUL: readonly Omit<Step, 'isHarmful'>[] = [
     },
   },
   {
+    name: 'leave a table without a key for a while',
+    // Only PostgreSQL's default mode knows how to publish such a table.
+    fits: (table, { settings, readsNoRows }) =>
+      isPlain(table) && !table.hasWideKey && !readsNoRows && !('publication.autocreate.mode' in settings),
+    async run(table, session) {
+      const { model, database, run } = session
+      const [alter, id] = [`ALTER TABLE ${table.name}`, model.drawId(table)]
+      const column = model.pick(table.columns) as Column
+      model.harm(table)
+      await run(`DELETE FROM ${table.name} WHERE id = ${id}`, `${alter} ${await database.dropKey(table.name)}`)
+      await run(insert(model, table, [id]))
+      // PostgreSQL rejects updates until the connector has noticed that the key is gone.
+      await session.check()
+      await run(
+        `UPDATE ${table.name} SET ${column.name} = ${model.newValue(column)} WHERE id % 2 = 0`,
+        `DELETE FROM ${table.name} WHERE id = ${model.drawId(table)}`,
+      )
+      await session.check()
+      await run(`${alter} ADD PRIMARY KEY (id)`)
+    },
+  },
+  {
     name: 'truncate a table',
     async run(table, session) {
       session.model.harm(table)

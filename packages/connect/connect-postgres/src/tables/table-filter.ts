@@ -67,8 +67,11 @@ const NUMBERS = `
      WHERE attrelid = pg_class.oid AND attnum > 0 AND NOT attisdropped) AS numbers
   ${FROM} ${WHERE}`
 
-export async function numberedTables(sql: Client): Promise<NumberedTables> {
-  const system = await sql.query<{ id: string }>('SELECT system_identifier::text AS id FROM pg_control_system()')
+const SERVER = `SELECT system_identifier::text AS server,
+  EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1) AS "hasPosition" FROM pg_control_system()`
+
+export async function numberedTables(sql: Client, slot: string): Promise<NumberedTables> {
+  const [server] = (await sql.query<NumberedTables>(queryWithTimeout(SERVER, [slot]))).rows
   const { rows } = await sql.query<NumberedTables['tables'][number]>(queryWithTimeout(NUMBERS))
-  return { server: system.rows[0]?.id ?? '', tables: rows }
+  return { ...(server as NumberedTables), tables: rows }
 }
