@@ -55,8 +55,8 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
     await using database = await createDatabase(server, ITEMS.replace(' PRIMARY KEY', ''))
     await using run = await streaming(await database.read())
     await database.sql.query(migration)
+    await expect.poll(() => drain(run).then(() => eventsIn(database.topics, TOPIC))).toContain('t')
     await expectRepaired(database, run)
-    expect(eventsIn(database.topics, TOPIC)).toContain('t')
   })
 
   it('without a key, which gets a replica identity only when it needs one, and is not locked', async () => {
