@@ -259,14 +259,14 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     ['UPDATE top1 SET id = 2', 'moved'],
     ['UPDATE top1 SET n = 5', ''],
     ['DELETE FROM child', 'grandchild'],
+    ['UPDATE top1 SET id = 2; RENAME TABLE top1 TO top2', 'child grandchild moved'],
     ["XA START 'a'; DELETE FROM top1; XA END 'a'; XA PREPARE 'a'; XA COMMIT 'a'", 'child grandchild'],
   ])('names the tables that foreign keys may change after %s', async (statement, expected) => {
     const child = (name: string, key: string): readonly string[] =>
       filled(name, `up int, FOREIGN KEY (up) REFERENCES ${key}`, 'NULL')
     await sql(...filled('top0', 'n int', '0'), ...child('child', 'top0 (id) ON DELETE CASCADE'))
-    await sql(...child('moved', 'top0 (id) ON UPDATE CASCADE'))
-    const later = ['RENAME TABLE top0 TO top1', ...child('grandchild', 'child (id) ON DELETE SET NULL')]
-    later.push(...statement.split('; '))
+    await sql(...child('moved', 'top0 (id) ON UPDATE CASCADE'), 'RENAME TABLE top0 TO top1')
+    const later = [...child('grandchild', 'child (id) ON DELETE SET NULL'), ...statement.split('; ')]
     const areLogged = (await sql("SHOW VARIABLES LIKE 'innodb_native_foreign_keys'")).length > 0
     expect(await namedAfter(later, { 'table.exclude.list': 'shop.top.' })).toBe(areLogged ? '' : expected)
   })
