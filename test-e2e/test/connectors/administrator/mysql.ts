@@ -232,7 +232,12 @@ function stepsFor(flavour: Flavour): readonly Step[] {
 
 async function connect({ HOST = '', PORT, USER = '', PASSWORD = '' }: Server): Promise<Connection> {
   const login = { host: HOST, port: Number(PORT), user: USER, password: PASSWORD }
-  const connection = await createConnection({ ...login, allowPublicKeyRetrieval: true })
+  // The driver returns an empty array for a vector that is null.
+  const typeCast = (_: unknown, next: () => unknown): unknown => {
+    const value = next()
+    return Array.isArray(value) && value.length === 0 ? null : value
+  }
+  const connection = await createConnection({ ...login, allowPublicKeyRetrieval: true, typeCast })
   connection.on('error', () => undefined)
   await connection.query('SET lock_wait_timeout = 90')
   return connection
