@@ -345,6 +345,7 @@ export interface TableComparison extends AsyncDisposable {
   readonly rows: number;
   readonly counts: Readonly<Record<'surplus' | 'foreign' | 'missing' | 'changed', number>>;
   readonly isShortened: boolean;
+  readonly hasKeylessRows: boolean;
   surplusKeys(): AsyncIterable<readonly Data[]>;
   locators(options: {
     readonly withMissing: boolean;

@@ -118,7 +118,10 @@ export class ProtectedColumns {
     if (numbered !== undefined) this.recordNumbers(numbered, tables)
   }
 
-  private recordNumbers({ server, hasPosition, tables }: NumberedTables, columns: ReadonlyMap<string, readonly string[]>): void {
+  private recordNumbers(
+    { server, hasPosition, tables }: NumberedTables,
+    columns: ReadonlyMap<string, readonly string[]>,
+  ): void {
     if (!hasPosition || (this.origins.all.get(SERVER)?.['id'] ?? server) !== server) this.origins.clear()
     const partitioned = new Map(tables.filter((table) => table.isPartitioned).map((table) => [table.name, table]))
     for (const table of tables)

@@ -140,7 +140,8 @@ describe.skipIf(!HAS_SERVERS)('a masked column', () => {
     const first = await streaming(await before.read(MASK))
     await first.stop()
     await restored.sql.query("INSERT INTO orders VALUES (1, 'public'); INSERT INTO users VALUES (9, 'secret')")
-    await restored.sql.query(`CREATE ROLE reader LOGIN REPLICATION PASSWORD 'reader'; GRANT SELECT ON users, orders TO reader;
+    await restored.sql
+      .query(`CREATE ROLE reader LOGIN REPLICATION PASSWORD 'reader'; GRANT SELECT ON users, orders TO reader;
       CREATE PUBLICATION dbz_publication FOR TABLE users, orders`)
     const reader = { 'database.user': 'reader', 'database.password': 'reader' }
     const run = await restored.read({ ...MASK, ...reader }, { offsets: first.offsets })
