@@ -259,6 +259,9 @@ export class Repairs {
     let count = 0
     for await (const surplus of comparison.surplusKeys()) {
       this.progress = `deleting surplus keys of ${name} (${(count += surplus.length)} of ${comparison.counts.surplus})`
+      // The key can also have changed during a gap in the log.
+      if (surplus.some(({ value }) => Object.keys(value as object).length !== events.keyColumns.length))
+        this.deps.states.setOutdated(name, true)
       yield { window: { path, events, rows: [], surplus } }
     }
   }

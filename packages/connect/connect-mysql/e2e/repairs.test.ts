@@ -94,6 +94,19 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its MariaDB
     expect(repairs.filter((ms, at) => ms - (repairs[at - 1] ?? -Infinity) < 5_000)).toEqual([])
   })
 
+  it('after a new key during a gap, whose rows follow the deletes of the former keys', async () => {
+    await createShop(database, KEY)
+    const first = await database.source('shop')
+    await first.take(4)
+    await drain(first)
+    await first.stop()
+    await database.run('ALTER TABLE shop.orders DROP PRIMARY KEY, ADD PRIMARY KEY (id, owner)', 'FLUSH BINARY LOGS')
+    await database.purgeLogs()
+    await using second = await database.source('shop', {}, { offsets: first.offsets })
+    await expectRepaired(database, second)
+    expect(eventsIn(database.topics, TOPIC).join(' ')).toMatch(/d\d+ d\d+ r10 r20$/)
+  })
+
   it('after a restart during the repair', async () => {
     await createShop(database, `${OWNED} ON DELETE CASCADE`)
     const first = await database.source('shop', { 'reread.exclude.list': '.*' })
