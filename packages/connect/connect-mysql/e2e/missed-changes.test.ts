@@ -82,7 +82,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
 
   it('warns if ALTER TABLE changes values, and not for other migrations', async () => {
     const changing = ['ADD n int DEFAULT 7', 'ADD n int AS (id + 1)', 'MODIFY price numeric(9,1)', 'MODIFY price text']
-    const harmless = ['ADD n int DEFAULT NULL', 'MODIFY price decimal(12,4), ADD KEY (price)', 'CHANGE id code bigint']
+    const harmless = ['ADD n int DEFAULT NULL', 'MODIFY price decimal(12,4), ADD KEY (price)', 'MODIFY id bigint']
     const clauses = [...changing, 'MODIFY price decimal(3,2)', ...harmless]
     await sql(...clauses.flatMap((_, at) => filled(`a${at}`, 'price decimal(9,2)', '12.34')))
     const statements = clauses.map((clause, at) =>
@@ -259,14 +259,14 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     ['UPDATE top1 SET id = 2', 'moved'],
     ['UPDATE top1 SET n = 5', ''],
     ['DELETE FROM child', 'grandchild'],
+    ['UPDATE top1 SET id = 2; RENAME TABLE top1 TO top2', 'child grandchild moved'],
     ["XA START 'a'; DELETE FROM top1; XA END 'a'; XA PREPARE 'a'; XA COMMIT 'a'", 'child grandchild'],
   ])('names the tables that foreign keys may change after %s', async (statement, expected) => {
     const child = (name: string, key: string): readonly string[] =>
       filled(name, `up int, FOREIGN KEY (up) REFERENCES ${key}`, 'NULL')
     await sql(...filled('top0', 'n int', '0'), ...child('child', 'top0 (id) ON DELETE CASCADE'))
-    await sql(...child('moved', 'top0 (id) ON UPDATE CASCADE'))
-    const later = ['RENAME TABLE top0 TO top1', ...child('grandchild', 'child (id) ON DELETE SET NULL')]
-    later.push(...statement.split('; '))
+    await sql(...child('moved', 'top0 (id) ON UPDATE CASCADE'), 'RENAME TABLE top0 TO top1')
+    const later = [...child('grandchild', 'child (id) ON DELETE SET NULL'), ...statement.split('; ')]
     const areLogged = (await sql("SHOW VARIABLES LIKE 'innodb_native_foreign_keys'")).length > 0
     expect(await namedAfter(later, { 'table.exclude.list': 'shop.top.' })).toBe(areLogged ? '' : expected)
   })
