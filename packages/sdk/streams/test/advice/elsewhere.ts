@@ -17,8 +17,9 @@ export const FOLLOWED_ELSEWHERE: Readonly<Record<string, string>> = {
   'To keep it by key': 'keeps state per partition for a custom partitioner, and advises a way to grow',
   'If only the order of each key matters': 'adds keyBy to divided state only if that keeps the order of a partition',
   'To keep both orders': 'adds keyBy to divided state only if that keeps the order of a partition',
-  'Give a new step its stream': 'adds a step by registry keys %s to tasks that divide them by their bytes',
-  'Stop all workers, and then start this version.': 'adds a step by registry keys %s to tasks that divide them',
+  'Give a new step its stream': 'adds a step by keys of a custom format %s to tasks that divide them by their bytes',
+  'Stop all workers, and then start this version.':
+    'adds a step by keys of a custom format %s to tasks that divide them',
   'Or pause the producers': 'declares %s only once the tasks are at the same offsets',
   'For a join of two tables': 'a join of tables that has missed rows is refused, and is complete under a new name',
   'Give it X partitions': 'counts again after its input was recreated with fewer partitions',

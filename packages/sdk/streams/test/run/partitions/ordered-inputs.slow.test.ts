@@ -1,6 +1,5 @@
 import { setTimeout } from 'node:timers/promises'
 import { text } from '@millrace/client'
-import { schemaRegistry } from '@millrace/registry'
 import { type App, collect, count, type Partitioner, streams } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
@@ -120,10 +119,10 @@ it('gives each added partition a task if the order of the records does not matte
 })
 
 it.each(['repartitioned', 'directly'] as const)(
-  'adds a step by registry keys %s to tasks that divide them by their bytes',
+  'adds a step by keys of a custom format %s to tasks that divide them by their bytes',
   async (way) => {
-    await using cluster = await startCluster({ topics, registry: true })
-    const key = schemaRegistry({ url: cluster.registry }).avro<string>({ schema: { type: 'string' } })
+    await using cluster = await startCluster({ topics })
+    const key = { ...text }
     const version = (counts?: typeof way): App => {
       const app = streams('app')
       const events = app.stream('events', { key, value: text })
