@@ -88,14 +88,15 @@ async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
       ({ topic, partitioner }) => partitioner === undefined && lineage.dependsOnPartitionOrder(topic),
     )
     // A join behind a repartition topic needs the records in the order of their times, which only one writer keeps.
-    const isFree = group.sources.every(({ role, topic, partitioner }) =>
-      role === 'repartition' ? !counts.has(topic) : !partitioner && !placementOf(stored, topic)?.partitioner,
-    )
+    const isFree = inputs.every(({ topic, partitioner }) => !partitioner && !placementOf(stored, topic)?.partitioner)
     const isJoined = isFree && inputs.some(({ topic }) => feedsLookup(topology, topic))
     // Without state, keys are hashed as bytes, so a new key schema would move a key to another task.
     const hasSchemas = isFree && group.steps.length === 0 && inputs.some(({ key }) => key.schemaIds !== undefined)
+    const isFixed =
+      changelogs.some((topic) => sizes.has(topic)) ||
+      group.sources.some(({ role, topic }) => role === 'repartition' && counts.has(topic))
     const limit = Math.min(
-      (isOrdered || isJoined || hasSchemas) && !changelogs.some((topic) => sizes.has(topic)) ? 1 : Infinity,
+      (isOrdered || isJoined || hasSchemas) && !isFixed ? 1 : Infinity,
       ...[...topicsOf(group), ...changelogs].flatMap((own) => counts.get(own) ?? sizes.get(own) ?? []),
     )
     const members = placedSources(topology, group, limit).map((source) => ({

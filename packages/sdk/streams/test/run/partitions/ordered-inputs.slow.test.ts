@@ -299,3 +299,15 @@ it('a ttl after keyBy does not expire a key because one partition of a backlog i
   await using _ = await start(cluster, app)
   await expect.poll(() => results(cluster)).toEqual({ all: { n: 30 } })
 })
+
+it('keeps the tasks of an input before keyBy if it is joined with a repartition topic of a fixed size', async () => {
+  await using cluster = await startCluster({ topics: { ...topics, others: { partitions: 3 } } })
+  const app = streams('app')
+  const events = app.stream('events', { value: text })
+  const others = app.stream('others', { value: text }).repartition('moved', { partitions: 3 })
+  events.merge(others).aggregate('counts', { n: count() }).to('out')
+  events.keyBy((value) => value).toTable('last')
+  await using _ = await start(cluster, app)
+  await cluster.send('events', placed('a', 3))
+  await expect.poll(() => results(cluster)).toEqual(each({ n: 1 }))
+})
