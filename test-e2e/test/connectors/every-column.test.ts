@@ -93,7 +93,8 @@ async function changeOffsets(name: string): Promise<void> {
   expect(shown.offsets.length).toBeGreaterThan(0)
   await worker.ask('DELETE', path)
   const types = { partition: { server: name, exact_types: true }, offset: { exact_types: true, was_reset: true } }
-  expect(await worker.ask('GET', path)).toEqual({ offsets: [types] })
+  const keys = { partition: { server: name, keys_of_table: expect.stringMatching(/\.every_column$/) as string } }
+  expect(await worker.ask('GET', path)).toMatchObject({ offsets: [types, keys] })
 }
 
 describe.each(SERVERS)('$name', ({ name, isThere, start }) => {

@@ -103,8 +103,10 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its MariaDB
     await database.run('ALTER TABLE shop.orders DROP PRIMARY KEY, ADD PRIMARY KEY (id, owner)', 'FLUSH BINARY LOGS')
     await database.purgeLogs()
     await using second = await database.source('shop', {}, { offsets: first.offsets })
+    // The rows are the same under either key, so only the events show that the repair has run.
+    const events = () => drain(second).then(() => eventsIn(database.topics, TOPIC).join(' '))
+    await expect.poll(events).toMatch(/d\d+ d\d+ r10 r20$/)
     await expectRepaired(database, second)
-    expect(eventsIn(database.topics, TOPIC).join(' ')).toMatch(/d\d+ d\d+ r10 r20$/)
   })
 
   it('after a restart during the repair', async () => {
