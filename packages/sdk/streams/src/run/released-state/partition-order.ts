@@ -60,6 +60,6 @@ async function* readLatest(client: Client, topic: string, size: number): AsyncGe
   for (let partition = 0; partition < size; partition++) {
     const { earliest, latest } = await client.admin.offsets(topic, partition)
     const from = { offset: Math.max(earliest, latest - LATEST_OFFSETS) }
-    yield* client.consumer({ assign: [{ topic, partition, from }], until: 'end' }).batches()
+    yield* client.consumer({ assign: [{ topic, partition, from }], until: 'end', onOutOfRange: 'earliest' }).batches()
   }
 }

@@ -269,7 +269,9 @@ class StateCheck {
       const { earliest, latest } = await client.admin.offsets(topic, partition)
       const range = { topic, partition, start: Math.max(earliest, start(partition, latest)), end: latest }
       const offset = await tailStart(client.admin, { ...range, restores: restoreCount(found) }, { count })
-      if (offset < latest) yield* client.consumer({ assign: [{ topic, partition, from: { offset } }], until: 'end' })
+      const assign = [{ topic, partition, from: { offset } }]
+      // Running workers delete the records of a repartition topic that they have processed.
+      if (offset < latest) yield* client.consumer({ assign, until: 'end', onOutOfRange: 'earliest' })
     }
   }
 }

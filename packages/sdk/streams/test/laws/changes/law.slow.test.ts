@@ -11,6 +11,7 @@ const FOUND = {
   42: 'a repartitioned stream in a backlog',
   55: 'a repartitioned table in a backlog',
   1511368732: 'a new key schema in the backlog before a repartition topic',
+  76671547: 'a schema check while the repartition topic is purged',
   1020867017: 'a stream that is repartitioned twice before its join',
 }
 
