@@ -58,7 +58,9 @@ it('only old results cost an aborted record, and only one for their partition', 
     await cluster.send('usage', [{ key: 'acme', value: { time: Date.now() - ageMs } }])
     await cluster.records('out', { count })
     const all = cluster.client.consumer({ assign: [{ topic: 'out' }], until: 'end', committedOnly: false })
-    return (await Array.fromAsync(all)).length
+    let length = 0
+    for await (const records of all.batches()) length += records.length
+    return length
   }
   expect(await written(6 * HOUR_MS, 1)).toBe(1)
   expect(await written(30 * DAY_MS, 2)).toBe(3)

@@ -186,7 +186,7 @@ it('a dead letter keeps its event time', async () => {
 
 it.each<[string, (events: Events) => Events]>([
   ['its own keys', (events) => events],
-  ['other keys', (events) => events.keyBy(() => 'ada')],
+  ['other keys', (events) => events.keyBy(() => 'ada') as unknown as Events],
 ])('reprocessing into a step by %s counts a record once that was sent back', async (_, keyed) => {
   await using cluster = await startCluster({ topics })
   let isBroken = true
