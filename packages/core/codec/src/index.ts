@@ -33,4 +33,4 @@ export { nullableStruct, struct } from './struct.ts'
 // These types are exported because the generated declaration files of other packages refer to some of them.
 export type { Binding, Codec, Field, FieldMap, StructOf, Type, TypeKind, Typed, TypeOf } from './type.ts'
 export { Writer } from './writer.ts'
-export { decodeUtf8, encodeUtf8, isAsciiText } from './utf8.ts'
+export { asciiText, decodeUtf8, encodeUtf8, isAsciiText } from './utf8.ts'

@@ -31,8 +31,8 @@ function isAscii(bytes: Uint8Array, from: number, to: number): boolean {
   return true
 }
 
-/** Decodes ASCII eight characters at a time. This saves concatenations, which V8 would have to flatten later. */
-function asciiText(bytes: Uint8Array, from: number, to: number): string {
+/** Decodes ASCII or Latin-1 eight characters at a time. This saves concatenations, which V8 has to flatten later. */
+export function asciiText(bytes: Uint8Array, from: number, to: number): string {
   const b = bytes as readonly number[] & Uint8Array
   let text = ''
   let i = from

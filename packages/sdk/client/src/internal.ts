@@ -1,4 +1,5 @@
 // `@millrace/client/internal` exports what Millrace's other packages need. It may change in any version.
+export { asciiText } from '@millrace/codec'
 export { isMillrace } from './admin/is-millrace.ts'
 export { tailStart } from './admin/tail.ts'
 export { topicOrigin } from './admin/topic-origin.ts'

@@ -308,6 +308,7 @@ export class Fetcher {
       aborted,
       asBuffers: this.deps.scheduler.mode.asBuffers,
       maxDecompressedBytes: this.deps.cluster.options.maxDecompressedBytes,
+      maxRecords: this.settings.maxBatchRecords,
     }
     const view = records.subarray(0, bytes)
     const isCopied = !queue.isEmpty && bytes < COPY_BELOW_FRACTION * view.buffer.byteLength

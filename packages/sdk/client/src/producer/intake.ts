@@ -1,4 +1,4 @@
-import { ErrorCode, isRetriable } from '@millrace/base'
+import { ErrorCode, Fifo, isRetriable } from '@millrace/base'
 import { type Cluster, type LookupLimit, UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
 import type { TopicMetadata } from '../cluster/metadata-cache.ts'
 import { AbortError, InvalidPartitionError, sendError, TimeoutError } from '../errors.ts'
@@ -362,41 +362,4 @@ function inTime(
 ): Promise<ProducerRecord | Error> {
   const problem = `topic ${record.topic}: the metadata of its partition did not arrive, or a format could not prepare the record within deliveryTimeoutMs`
   return withDeadline(encoding, { world, deadline, signal, problem }).catch((error: Error) => error)
-}
-
-const COMPACT_THRESHOLD = 1_024
-
-/** A FIFO queue that removes its first item without shifting the others each time. */
-class Fifo<T> {
-  private readonly items: (T | undefined)[] = []
-  private from = 0
-
-  get length(): number {
-    return this.items.length - this.from
-  }
-
-  get first(): T | undefined {
-    return this.items[this.from]
-  }
-
-  push(item: T): void {
-    this.items.push(item)
-  }
-
-  /** Sorts the items. The sort is stable. */
-  sort(compare: (a: T, b: T) => number): void {
-    this.items.splice(0, this.from)
-    this.from = 0
-    this.items.sort((a, b) => compare(a as T, b as T))
-  }
-
-  shift(): T | undefined {
-    const item = this.items[this.from]
-    this.items[this.from++] = undefined
-    if (this.from >= COMPACT_THRESHOLD || this.from === this.items.length) {
-      this.items.splice(0, this.from)
-      this.from = 0
-    }
-    return item
-  }
 }

@@ -35,6 +35,11 @@ export interface ReadRange {
   readonly asBuffers?: boolean | undefined
   /** The client's `maxDecompressedBytes`. */
   readonly maxDecompressedBytes?: number | undefined
+  /**
+   * An uncompressed batch is decoded in parts of this many records, which can be handled before the garbage collector
+   * has to copy them. A compressed one is not, because all of it would stay in memory until its last part.
+   */
+  readonly maxRecords?: number | undefined
 }
 
 const CORRUPT_LOG_FIX =
@@ -82,6 +87,8 @@ export class BatchReader {
   private readonly range: ReadRange
   private readonly filter: AbortedFilter
   private at = 0
+  /** Set while the batch at `at` is partly decoded, with the size of that part. */
+  private partial: { readonly reader: RecordReader; readonly bytes: number } | null = null
   private nextRead: number
 
   /** `bytes` must be complete batches. */
@@ -107,49 +114,67 @@ export class BatchReader {
 
   /** The bytes that are still to be read. */
   get restBytes(): number {
-    return this.done ? 0 : this.bytes.length - this.at
+    return this.done ? 0 : this.bytes.length - this.at - (this.partial?.bytes ?? 0)
   }
 
   /** The size of the next batch, as it is in the log. */
   get nextBytes(): number {
-    return this.done ? 0 : batchBytes(this.bytes, this.at)
+    return this.done ? 0 : batchBytes(this.bytes, this.at) - (this.partial?.bytes ?? 0)
   }
 
   /**
-   * Reads the next batch, and returns its records that lie within the requested offset range. Returns an empty array if
+   * Reads the next batch or part, and returns its records within the requested offset range. Returns an empty array if
    * there are no such records or no more batches. Throws `ProtocolError` for a corrupt or oversized batch.
    */
   read(): ConsumedRecord[] {
     if (this.done) return []
     const batch = this.bytes.subarray(this.at, this.at + batchBytes(this.bytes, this.at))
     const records: ConsumedRecord[] = []
+    const { partial } = this
+    // After an error, the next call begins the batch again, and so reports the same error.
+    this.partial = null
+    let rest: RecordReader | null
     try {
-      if (!crcMatches(batch, 0)) throw new Error('wrong checksum')
-      // Fix the invalid headers that compaction left in some batches (see `repairCompacted`). Older brokers serve such
-      // batches without fixing them.
-      repairCompacted(batch, 0)
-      if (isControl(batch, 0)) this.filter.marker(batch)
-      else if (!this.filter.drops(batch)) this.readRecords(batch, records)
+      if (partial !== null) this.recordBytes = batch.length - partial.bytes
+      const reader = partial?.reader ?? this.open(batch)
+      rest = reader && this.readRecords(batch, reader, records)
     } catch (error) {
       throw unreadable(batch, this.range, error as Error)
     }
-    this.at += batch.length
     this.epoch = leaderEpoch(batch, 0)
-    this.nextRead = Math.max(this.nextRead, nextOffset(batch, 0))
+    this.nextRead = Math.max(this.nextRead, rest === null ? nextOffset(batch, 0) : rest.offset + 1)
+    if (rest === null) this.at += batch.length
+    else {
+      const { byteOffset, length } = rest.raw
+      this.partial = { reader: rest, bytes: byteOffset + length - batch.byteOffset }
+      this.recordBytes -= batch.length - this.partial.bytes
+    }
     return records
   }
 
-  private readRecords(batch: Uint8Array, into: ConsumedRecord[]): void {
-    if (recordCount(batch, 0) === 0) return
-    const { topic, partition, from, below, maxDecompressedBytes = MAX_INFLATED_BYTES } = this.range
+  /** Returns null for a batch without records for the application. */
+  private open(batch: Uint8Array): RecordReader | null {
+    if (!crcMatches(batch, 0)) throw new Error('wrong checksum')
+    // Fix the invalid headers that compaction left in some batches (see `repairCompacted`). Older brokers serve such
+    // batches without fixing them.
+    repairCompacted(batch, 0)
+    if (isControl(batch, 0)) this.filter.marker(batch)
+    if (isControl(batch, 0) || this.filter.drops(batch) || recordCount(batch, 0) === 0) return null
+    const { maxDecompressedBytes = MAX_INFLATED_BYTES } = this.range
     const name = codec(batch, 0)
     if (name === null) throw new Error('unknown compression codec')
     const section = name === 'none' ? undefined : inflateStored(name, recordsSection(batch, 0), maxDecompressedBytes)
     this.recordBytes = (section ?? batch).length
-    const reader =
-      this.range.asBuffers === true || Buffer.isBuffer(section ?? batch)
-        ? new BufferRecordReader(batch, section)
-        : new RecordReader(batch, 0, section, { roundsTimes: true })
+    return this.range.asBuffers === true || Buffer.isBuffer(section ?? batch)
+      ? new BufferRecordReader(batch, section)
+      : new RecordReader(batch, 0, section, { roundsTimes: true })
+  }
+
+  /** Returns the reader if it has stopped before the end of the batch. */
+  private readRecords(batch: Uint8Array, reader: RecordReader, into: ConsumedRecord[]): RecordReader | null {
+    const { topic, partition, below, maxRecords = 0 } = this.range
+    const from = this.nextRead
+    const limit = codec(batch, 0) === 'none' ? maxRecords : 0
     while (reader.next()) {
       const { offset } = reader
       if (offset < from || offset >= below) continue
@@ -163,7 +188,9 @@ export class BatchReader {
         value,
         headers: reader.headerCount === 0 ? NO_HEADERS : reader.headers,
       })
+      if (into.length === limit && offset + 1 < nextOffset(batch, 0)) return reader
     }
+    return null
   }
 }
 

@@ -1,3 +1,4 @@
+import { asciiText } from '@millrace/codec'
 import { type argument, errorMessage } from '@millrace/base'
 import { parseExactly, stringifyExactly } from './exact-json.ts'
 import type { ConsumedRecord, RecordHeader } from './record.ts'
@@ -181,10 +182,6 @@ const SHORT_TEXT = 12
 
 function decodeText(bytes: Uint8Array): string {
   if (!(bytes instanceof Uint8Array) || bytes.length > SHORT_TEXT) return STRICT_UTF8.decode(bytes)
-  let decoded = ''
-  for (const byte of bytes) {
-    if (byte >= 0x80) return STRICT_UTF8.decode(bytes)
-    decoded += String.fromCharCode(byte)
-  }
-  return decoded
+  for (let at = 0; at < bytes.length; at++) if ((bytes[at] as number) >= 0x80) return STRICT_UTF8.decode(bytes)
+  return asciiText(bytes, 0, bytes.length)
 }

@@ -81,8 +81,10 @@ export function isData(value: unknown): value is Data {
   return typeof value === 'string' || value instanceof Uint8Array
 }
 
+const NO_ENTRIES = [] as const
+
 /** Converts both forms of headers into a list. */
 export function headerEntries(headers: ProducerHeaders): readonly (readonly [string, Data | null])[] {
   if (!Array.isArray(headers)) return Object.entries(headers)
-  return (headers as readonly RecordHeader[]).map(({ key, value }) => [key, value])
+  return headers.length === 0 ? NO_ENTRIES : (headers as readonly RecordHeader[]).map(({ key, value }) => [key, value])
 }
