@@ -1,6 +1,7 @@
 // Merges the partitions of a topic so that each partition keeps its order, and a key's records in different partitions
 // follow their timestamps. Comparing the next records is not enough, because producers leave partitions unsorted: with
 // [x at 5, k at 0] and [k at 2], the lowest next record is the newer one of k.
+import { Fifo, getOrInsert } from '@millrace/base'
 import type { ConsumedRecord } from '@millrace/client'
 import type { SourceNode } from '../../graph/node.ts'
 import type { Topology } from '../../graph/topology.ts'
@@ -16,26 +17,25 @@ const RECORD_BYTES = 100
 
 interface Entry {
   readonly record: ConsumedRecord
+  readonly key: Uint8Array | null
   /** How much of the partition was added before this record. */
   readonly position: number
-  /** For each partition that has the key, its next record there. All entries of a key share the list. */
-  rivals: Entry[]
-  readonly key: string | null
-  next: Entry | null
-  nextOfKey: Entry | null
-  /** The last record of the key in the partition. It is valid while this entry is in `rivals`. */
-  lastOfKey: Entry | null
+  /** Set once the entry is indexed: the records of its key, in one list for each partition that has any. */
+  ofKey: Fifo<ConsumedRecord>[] | null
 }
 
-interface Queue {
-  first: Entry | null
-  last: Entry | null
+class Queue {
+  readonly entries = new Fifo<Entry>()
+  /** How many of the entries are in the index of keys. */
+  indexed = 0
   /** How much of the partition was added. */
-  position: number
-  /** The fetched batches from that of `first` on, with the records of all tasks. */
-  readonly fetched: (readonly ConsumedRecord[])[]
+  position = 0
+  /** The timestamp of the task's last record, and the position from which those of its records never decrease. */
+  readonly sorted = { timestamp: -Infinity, from: 0 }
+  /** The fetched batches from that of the first entry on, with the records of all tasks. */
+  readonly fetched: (readonly ConsumedRecord[])[] = []
   /** The median timestamp in the lookahead, and the offset at which it is computed again. */
-  median?: { readonly timestamp: number; readonly until: number }
+  median = { timestamp: Infinity, until: 0 }
 }
 
 /** A batch as it was fetched, with its approximate memory. */
@@ -58,12 +58,12 @@ export class MergeOrder {
   private readonly source: SourceNode
   private readonly queues: readonly Queue[]
   private readonly lookaheadBytes: number
-  private readonly keys = new Map<string, Entry[]>()
+  private readonly keys = new Map<string, Fifo<ConsumedRecord>[]>()
   private ownCount = 0
 
   constructor({ nodes }: Pick<Topology, 'nodes'>, topic: string, partitions: number) {
     this.source = nodes.find((node) => node.kind === 'source' && node.topic === topic) as SourceNode
-    this.queues = Array.from({ length: partitions }, () => ({ first: null, last: null, position: 0, fetched: [] }))
+    this.queues = Array.from({ length: partitions }, () => new Queue())
     this.lookaheadBytes = Math.min(LOOKAHEAD_BYTES.partition, LOOKAHEAD_BYTES.topic / partitions)
   }
 
@@ -77,26 +77,14 @@ export class MergeOrder {
     const queue = this.queues[(records[0] as ConsumedRecord).partition] as Queue
     queue.fetched.push(batch.records)
     for (let at = 0; at < records.length; at++) {
-      const [record, bytes] = [records[at] as ConsumedRecord, keys[at]]
-      const key = bytes ? latin1(bytes) : null
-      const known = key === null ? undefined : this.keys.get(key)
-      const own = known?.find((rival) => rival.record.partition === record.partition)
-      const { position } = queue
-      const entry: Entry = { record, position, rivals: known ?? [], key, next: null, nextOfKey: null, lastOfKey: null }
-      if (known === undefined) {
-        entry.rivals = [entry]
-        if (key !== null) this.keys.set(key, entry.rivals)
-      } else if (own === undefined) known.push(entry)
-      else {
-        const last = own.lastOfKey ?? own
-        last.nextOfKey = entry
-        own.lastOfKey = entry
-      }
-      if (queue.last === null) queue.first = entry
-      else queue.last.next = entry
-      queue.last = entry
-      if (!isForeign(record)) this.ownCount++
+      const record = records[at] as ConsumedRecord
+      const { position, sorted } = queue
+      queue.entries.push({ record, key: keys[at] ?? null, position, ofKey: null })
       queue.position += batch.bytes / records.length
+      if (isForeign(record)) continue
+      this.ownCount++
+      if (record.timestamp < sorted.timestamp) sorted.from = position
+      sorted.timestamp = record.timestamp
     }
   }
 
@@ -107,8 +95,8 @@ export class MergeOrder {
 
   /** Whether enough of a partition is fetched to choose a record without seeing the rest of it. */
   isFull(partition: number): boolean {
-    const { first, position } = this.queues[partition] as Queue
-    return first !== null && position - first.position >= this.lookaheadBytes
+    const { entries, position } = this.queues[partition] as Queue
+    return position - (entries.first?.position ?? position) >= this.lookaheadBytes
   }
 
   /**
@@ -119,13 +107,18 @@ export class MergeOrder {
     let best: ConsumedRecord | undefined
     let bestTime = Infinity
     let isBestFree = false
-    for (const { first: entry } of this.queues) {
-      if (entry === null) continue
-      const { record, rivals } = entry
+    // While all partitions are sorted, no record is older than the oldest next one, so the keys do not matter.
+    if (this.queues.some(({ entries, sorted }) => (entries.first?.position ?? Infinity) < sorted.from)) this.index()
+    for (const { entries } of this.queues) {
+      const entry = entries.first
+      if (entry === undefined) continue
+      const { record } = entry
       const timestamp = isForeign(record) ? -Infinity : this.timestampOf(record)
       // A timestamp far in the future would block the rest of its partition.
       const time = timestamp > now + MAX_AHEAD_MS ? -Infinity : timestamp
-      const isFree = rivals.length === 1 || !rivals.some((rival) => precedes(rival.record, timestamp, record.partition))
+      if (time !== timestamp) this.index()
+      const precedes = (own: ConsumedRecord) => (own.timestamp - timestamp || own.partition - record.partition) < 0
+      const isFree = !entry.ofKey?.some(({ first }) => precedes(first as ConsumedRecord))
       if (isFree === isBestFree ? time >= bestTime : isBestFree) continue
       best = record
       bestTime = time
@@ -137,17 +130,26 @@ export class MergeOrder {
   /** Removes the next record of a partition. */
   shift(partition: number): void {
     const queue = this.queues[partition] as Queue
-    const entry = queue.first as Entry
-    const { rivals, key, next, nextOfKey } = entry
-    if (!isForeign(entry.record)) this.ownCount--
-    if (entry.record.offset === queue.fetched[0]?.at(-1)?.offset) queue.fetched.shift()
-    queue.first = next
-    if (next === null) queue.last = null
-    if (nextOfKey !== null) {
-      nextOfKey.lastOfKey = entry.lastOfKey
-      rivals[rivals.indexOf(entry)] = nextOfKey
-    } else if (rivals.length > 1) rivals.splice(rivals.indexOf(entry), 1)
-    else if (key !== null) this.keys.delete(key)
+    const { record, key, ofKey } = queue.entries.shift() as Entry
+    if (!isForeign(record)) this.ownCount--
+    if (record.offset === queue.fetched[0]?.at(-1)?.offset) queue.fetched.shift()
+    if (queue.indexed > 0) queue.indexed--
+    const own = ofKey?.find(({ first }) => first === record)
+    own?.shift()
+    if (own?.length === 0) ofKey?.splice(ofKey.indexOf(own), 1)
+    if (ofKey?.length === 0) this.keys.delete(latin1(key as Uint8Array))
+  }
+
+  /** Adds the records that have arrived since the last call to `keys`. */
+  private index(): void {
+    for (const [partition, queue] of this.queues.entries())
+      while (queue.indexed < queue.entries.length) {
+        const entry = queue.entries.at(queue.indexed++) as Entry
+        const lists = (entry.ofKey = entry.key && getOrInsert(this.keys, latin1(entry.key), () => []))
+        let own = lists?.find(({ first }) => first?.partition === partition)
+        if (own === undefined) lists?.push((own = new Fifo()))
+        own?.push(entry.record)
+      }
   }
 
   /**
@@ -158,18 +160,20 @@ export class MergeOrder {
   private timestampOf({ partition, offset, timestamp }: ConsumedRecord): number {
     if (!this.isFull(partition)) return timestamp
     const queue = this.queues[partition] as Queue
-    if (queue.median === undefined || offset >= queue.median.until) {
-      const behind = ([] as ConsumedRecord[]).concat(...queue.fetched).filter((other) => other.offset > offset)
-      const sorted = new Float64Array(behind.map((other) => other.timestamp)).toSorted()
-      queue.median = {
-        timestamp: sorted[behind.length >> 1] ?? Infinity,
-        until: behind[behind.length >> 2]?.offset ?? 0,
-      }
-    }
+    if (offset >= queue.median.until) queue.median = medianBehind(queue, offset)
     return Math.min(timestamp, queue.median.timestamp)
   }
 }
 
-function precedes(record: ConsumedRecord, timestamp: number, partition: number): boolean {
-  return record.timestamp < timestamp || (record.timestamp === timestamp && record.partition < partition)
+/** Returns the median for the next quarter of the records, or Infinity if none of them is newer, which saves a sort. */
+function medianBehind({ fetched }: Queue, offset: number): Queue['median'] {
+  const records = ([] as ConsumedRecord[]).concat(...fetched)
+  const from = records.findIndex((other) => other.offset >= offset)
+  const behind = records.slice(from + 1)
+  const quarter = behind.length >> 2
+  let [newest, older] = [-Infinity, 0]
+  for (let at = from; at <= from + quarter; at++) newest = Math.max(newest, (records[at] as ConsumedRecord).timestamp)
+  for (const { timestamp } of behind) if (timestamp < newest) older++
+  const sorted = older > behind.length >> 1 ? Float64Array.from(behind, ({ timestamp }) => timestamp).sort() : []
+  return { timestamp: sorted[behind.length >> 1] ?? Infinity, until: behind[quarter]?.offset ?? 0 }
 }

@@ -40,6 +40,31 @@ it('keeps the order of each partition and each key, however the clocks of the ke
   }
 })
 
+it('finds the older records of a key when a partition becomes unsorted after a sorted start', () => {
+  const app = streams('app')
+  app.stream('events')
+  const order = new MergeOrder(app.topology(), 'events', 2)
+  let offset = 0
+  const add = (text: string, partition: number, timestamp: number): void => {
+    const key = Buffer.from(text)
+    order.add([{ topic: 'events', partition, offset: offset++, key, value: null, timestamp, headers: [] }], [key])
+  }
+  const take = (): string => {
+    const { key, partition } = order.first(0) as ConsumedRecord
+    order.shift(partition)
+    return `${String(key)}${partition}`
+  }
+  for (let base = 0; base < 300; base += 100) {
+    add('a', 0, base + 10)
+    add('x', 0, base + 50)
+    add('k', 1, base + 30)
+    expect(take()).toBe('a0')
+    add('k', 0, base + 20)
+    expect([take(), take(), take()]).toEqual(['x0', 'k0', 'k1'])
+  }
+  expect(order['keys'].size).toBe(0)
+})
+
 it('follows the partitions if the timestamps of keys contradict them', () => {
   expect(
     merge([
