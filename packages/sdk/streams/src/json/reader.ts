@@ -1,5 +1,6 @@
 // A fast JSON parser for simple values: scalars, and flat objects with known fields, in ASCII without whitespace. Each
 // function returns undefined for any other input, such as escapes, exponents or invalid JSON.
+import { asciiText } from '@millrace/client/internal'
 
 export type Read = (bytes: Uint8Array) => unknown
 
@@ -108,6 +109,14 @@ function number(bytes: Uint8Array, start: number): number | undefined {
   let at = start
   let digits = 0
   let point = -1
+  // The first nine digits fit into 32 bits, which multiply much faster than a double.
+  let small = 0
+  for (const end = Math.min(length, start + 9); at < end; at++) {
+    const digit = (bytes[at] as number) - ZERO
+    if (digit < 0 || digit > 9) break
+    small = (10 * small + digit) | 0
+  }
+  digits = small
   for (; at < length; at++) {
     const byte = bytes[at] as number
     if (byte >= ZERO && byte <= NINE) digits = 10 * digits + (byte - ZERO)
@@ -131,10 +140,7 @@ function string(bytes: Uint8Array, start: number): string | undefined {
     if (byte < 0x20 || byte >= 0x80 || byte === BACKSLASH) break
     if (byte !== QUOTE) continue
     cursor.at = end + 1
-    if (end - start > MAX_JOINED) return UTF8.decode(bytes.subarray(start, end))
-    let text = ''
-    for (let at = start; at < end; at++) text += String.fromCharCode(bytes[at] as number)
-    return text
+    return end - start > MAX_JOINED ? UTF8.decode(bytes.subarray(start, end)) : asciiText(bytes, start, end)
   }
   return undefined
 }

@@ -277,7 +277,8 @@ export function resolve(join: ForeignKeyJoin): OperatorFactory {
       const { of, value } = row.value as SubscriptionResponse
       if (refersTo.of !== of) return
       // A result without a match is from an earlier release, whose rows all subscribe again to get one.
-      const earlier = matches.get(row.key) === undefined ? results.get(row.key) : undefined
+      const result = results.get(row.key)
+      const earlier = result !== undefined && matches.get(row.key) === undefined ? result : undefined
       match(value)
       if (earlier !== undefined && orNothing(() => isSameValue(earlier, merged(join, left, value))).value === true)
         return

@@ -1,3 +1,4 @@
+import { asciiText } from '@millrace/client/internal'
 import type { Format, FormatContext, ReaderSchema } from '@millrace/client'
 import { SmallJson } from '../json/small-json.ts'
 import { forState } from './state-format.ts'
@@ -126,6 +127,7 @@ export function sortedFormat<K>(format: Format<K>): Format<K> {
 /** Converts bytes to a string for use as a map key. */
 export function latin1(bytes: Uint8Array): string {
   // For a short key, a buffer would cost more than the conversion.
+  if (bytes.length <= 12) return asciiText(bytes, 0, bytes.length)
   if (bytes.length <= 32) return Reflect.apply(String.fromCharCode, null, bytes) as string
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
 }

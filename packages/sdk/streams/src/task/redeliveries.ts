@@ -37,6 +37,7 @@ export class Redeliveries {
 
   /** Returns false if the record is an ordinary one. */
   receive(record: ConsumedRecord): boolean {
+    if (!record.headers.some(({ key }) => key === REDELIVERY)) return false
     const { subTopology } = this.options
     const source = subTopology.sources.find(({ topic, role }) => topic === record.topic && role !== 'global')
     if (source === undefined || isForeign(record)) return false

@@ -1,4 +1,4 @@
-import type { Format, FormatContext } from '@millrace/client'
+import { type Format, type FormatContext, text } from '@millrace/client'
 import type { Receive, SinkNode } from '../graph/node.ts'
 import { SmallJson } from '../json/small-json.ts'
 import { Row, Tombstone } from '../row.ts'
@@ -22,6 +22,8 @@ export interface Destination {
   readonly send: (record: OutputRecord) => void
   readonly limits: () => TopicLimits
   readonly now: () => number
+  /** The key of the input record, if a record has led to the row. */
+  readonly inputKey: () => Uint8Array | null
 }
 
 /**
@@ -67,9 +69,9 @@ function writesTombstone({ tombstones }: SinkNode, key: unknown): boolean {
   return typeof tombstones === 'function' ? isTrue(tombstones(key)) : tombstones !== 'skip'
 }
 
-function resultWriter(node: SinkNode, { send, limits, now }: Destination): (row: Row) => void {
+function resultWriter(node: SinkNode, { send, limits, now, inputKey }: Destination): (row: Row) => void {
   return (row) => {
-    const record = encode(node, row)
+    const record = encode(node, row, inputKey())
     refuse(node, rejectionReason(limits(), record, now()))
     send(record)
   }
@@ -127,7 +129,11 @@ function prepare({ topic, role, key, value }: SinkNode, row: Row): Promise<unkno
   return missing.length === 0 ? undefined : Promise.all(missing)
 }
 
-function encode({ topic, role, key, value, partitionOf, partitionKey }: SinkNode, row: Row): OutputRecord {
+function encode(
+  { topic, role, key, value, partitionOf, partitionKey }: SinkNode,
+  row: Row,
+  inputKey: Uint8Array | null = null,
+): OutputRecord {
   const { timestamp } = row
   const isObject = typeof row.key === 'object' && row.key !== null
   const partition = partitionOf?.(row.key)
@@ -138,7 +144,7 @@ function encode({ topic, role, key, value, partitionOf, partitionKey }: SinkNode
     headers = [...headers, { key: TOMBSTONE, value: null }]
   return {
     topic,
-    key: encodeField(row.key, key, { topic, part: 'key' }),
+    key: key === text && isAsciiOf(row.key, inputKey) ? inputKey : encodeField(row.key, key, { topic, part: 'key' }),
     value:
       row.value === null || row.bytes === null
         ? encodeField(row.value, value, { topic, part: 'value' })
@@ -148,6 +154,14 @@ function encode({ topic, role, key, value, partitionOf, partitionKey }: SinkNode
     partition,
     partitionKey: isObject ? partitionKey?.encode(row.key, { topic, part: 'key' }) : undefined,
   }
+}
+
+/** Most results keep the key of their input, and comparing its bytes is much faster than encoding it again. */
+function isAsciiOf(key: unknown, bytes: Uint8Array | null): boolean {
+  if (typeof key !== 'string' || key.length !== bytes?.length) return false
+  for (let at = 0; at < key.length; at++)
+    if (key.charCodeAt(at) !== bytes[at] || (bytes[at] as number) > 0x7f) return false
+  return true
 }
 
 function encodeField(value: unknown, format: Format<unknown>, context: FormatContext): Uint8Array | null {

@@ -132,7 +132,7 @@ interface Entry<K, V> extends StoreEntry<V> {
   changedAt: number
   headers: readonly RecordHeader[] | undefined
   isDirty: boolean
-  /** Whether the database has the key, or will have it once the current commit is written. */
+  /** Whether the database may have the key, or will have it once the current commit is written. */
   isStored: boolean
   /** The entry's size when it was last read or written. */
   bytes: number
@@ -235,12 +235,16 @@ export class TaskStore<K, V> implements Store<K, V> {
   }
 
   entry(key: K): Entry<K, V> {
+    return this.load(key, this.readCommitted)
+  }
+
+  private load(key: K, read: ReadCommitted | null): Entry<K, V> {
     const { keys } = this.spec
     const group = keys.group(key)
     const id = keys.id(key)
     let entry = this.recent.get(group, id)
     if (entry !== undefined) return entry
-    entry = this.older.get(group, id) ?? this.committed(key)
+    entry = this.older.get(group, id) ?? this.committed(key, read)
     // Evict cache entries on reads too, not only after commits. A global table may go a long time without a commit,
     // while lookups keep filling its cache.
     const isFull = this.capacity > 0 && this.recent.bytes >= this.capacity + 2 * this.carriedBytes
@@ -250,7 +254,9 @@ export class TaskStore<K, V> implements Store<K, V> {
   }
 
   set(key: K, value: V, timestamp: number, headers?: readonly RecordHeader[]): void {
-    this.change(this.entry(key), value, timestamp, this.keepsHeaders ? headers : undefined)
+    // The stored value is about to be replaced, so it is read only if a failed check has to restore it.
+    const entry = this.load(key, this.checks ? this.readCommitted : null)
+    this.change(entry, value, timestamp, this.keepsHeaders ? headers : undefined)
   }
 
   delete(key: K, timestamp: number): void {
@@ -378,15 +384,15 @@ export class TaskStore<K, V> implements Store<K, V> {
     return { store, key, value: bytes, timestamp, order, rowHeaders }
   }
 
-  private committed(given: K): Entry<K, V> {
+  private committed(given: K, read: ReadCommitted | null = this.readCommitted): Entry<K, V> {
     const encoded = this.spec.keys.encode(given, this.context.key)
     const key = withOwnBytes(given, encoded.length)
-    const stored = this.readCommitted(encoded)
+    const stored = read?.(encoded)
     const value = stored === undefined ? undefined : this.spec.value.decode(stored.value, this.context.value)
     if (this.freezes) freeze(value)
     const bytes = ENTRY_BYTES + encoded.length + (stored?.value.length ?? 0) + (stored?.rowHeaders?.length ?? 0)
     const headers = stored?.rowHeaders ? (extendedJson.decode(stored.rowHeaders) as RecordHeader[]) : undefined
-    const isStored = stored !== undefined
+    const isStored = stored !== undefined || read === null
     const timestamp = stored?.timestamp ?? -Infinity
     return { key, value, timestamp, changedAt: timestamp, headers, isDirty: false, isStored, bytes, checked: null }
   }

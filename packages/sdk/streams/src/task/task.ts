@@ -48,8 +48,9 @@ export class Task {
   private readonly timers: StepTimers[] = []
   private readonly stepCounters: Record<string, Record<string, number>> = {}
   private readonly sinks: readonly SinkNode[]
-  /** The watermarks of steps and sinks, in topological order. */
   private readonly watermarks: ReadonlyMap<string, StepWatermark>
+  /** The watermarks of steps and sinks, in topological order. */
+  private readonly orderedWatermarks: readonly StepWatermark[]
   /** Whether an earlier run of this task has committed anything. */
   private readonly hasRun: boolean
   /**
@@ -111,6 +112,7 @@ export class Task {
     this.sources = subTopology.sources.map((node) => new Source(node, options))
     this.ordering = joinedFirst(this.sources, subTopology)
     this.watermarks = stepWatermarks(this.sources, options)
+    this.orderedWatermarks = [...this.watermarks.values()]
     const receivers = this.operators(options)
     this.forwarders = new Map(
       this.sources.map((source) => [source, forwarder(subTopology, { node: source.node.name }, receivers)]),
@@ -122,8 +124,7 @@ export class Task {
   /** Picks the record to process next. `heads` holds the next record of each topic that has one. */
   first(heads: readonly ConsumedRecord[]): ConsumedRecord | undefined {
     // The end of another task's batch shows nothing about the next record of its topic.
-    const foreign = heads.find(isForeign)
-    if (foreign !== undefined) return foreign
+    for (const head of heads) if (isForeign(head)) return head
     for (const source of this.sources) source.noteEnd(heads, this.clock)
     return heads.length > 1 ? firstRecord(this.ordering, heads, this.clock.realTime) : heads[0]
   }
@@ -293,7 +294,12 @@ export class Task {
           if (node.role !== 'topic') this.markers.set(node.topic, '')
           host.send(record, errors.input)
         }
-        const to = { send, limits: () => this.limits(node.topic), now: () => this.wallClock }
+        const to = {
+          send,
+          limits: () => this.limits(node.topic),
+          now: () => this.wallClock,
+          inputKey: () => errors.input?.key ?? null,
+        }
         receivers.set(node.name, errors.guard(node.name, sinkOperator(node, to, this.pendingWork(node.name))))
       }
     return receivers
@@ -396,7 +402,7 @@ export class Task {
     if (this.fanOut.isPaused) return
     let timed = 0
     let hasPaused = false
-    for (const watermark of this.watermarks.values()) {
+    for (const watermark of this.orderedWatermarks) {
       const timers = this.timers[timed]?.watermark === watermark ? this.timers[timed++] : undefined
       watermark.advance(this.clock)
       const next: number = (hasPaused ? timers?.next('event') : timers?.fireDue()) ?? Infinity

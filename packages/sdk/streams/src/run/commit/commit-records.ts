@@ -27,17 +27,11 @@ export class CommitRecords {
     this.stores = new Map(Array.from(this.topics, ([store, topic]) => [topic, store]))
   }
 
-  ofResult({
-    topic,
-    key,
-    value,
-    headers,
-    timestamp: time,
-    partition: given,
-    partitionKey,
-  }: OutputRecord): CommitRecord {
+  ofResult(record: OutputRecord): CommitRecord {
+    const { topic, key, value, headers, partition: given, partitionKey } = record
+    const timestamp = toTimestamp(record.timestamp)
+    if (partitionKey === undefined && timestamp === record.timestamp) return record as CommitRecord
     const partition = partitionKey === undefined ? given : partitionOfKey(partitionKey, this.counts.get(topic) ?? 1)
-    const timestamp = toTimestamp(time)
     if (partition === undefined) return { topic, key, value, headers, timestamp }
     return { topic, partition, key, value, headers, timestamp }
   }

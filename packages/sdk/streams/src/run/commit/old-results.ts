@@ -39,14 +39,15 @@ export class OldResults<R extends Result> {
 
   /** Resolves when each partition that can get an old result has a recent marker. Discard the object if it rejects. */
   async protect(records: readonly R[], { now, retentionMs }: Retention): Promise<void> {
-    const aged = records.filter(({ timestamp }) => now - timestamp > MIN_PERIOD_MS)
-    for (const [topic, results] of Map.groupBy(aged, (record) => record.topic)) {
+    for (const [topic, oldest] of oldestTimestamps(records)) {
       const periodMs = Math.max(MIN_PERIOD_MS, retentionMs(topic) / PERIODS)
-      const old = results.filter(({ timestamp }) => now - timestamp > periodMs)
-      while (old.length > 0) {
+      if (now - oldest <= periodMs) continue
+      const isOld = (record: R): boolean => record.topic === topic && now - record.timestamp > periodMs
+      const period = Math.floor(now / periodMs)
+      for (;;) {
         // Look again after each write, because the producer may have learned of added partitions meanwhile.
         const { partitions } = this.client.cachedMetadata(topic) ?? (await this.client.admin.describeTopic(topic))
-        const copies = this.takeCopies(old, Math.floor(now / periodMs), partitions.length)
+        const copies = this.takeCopies(records.values().filter(isOld), { topic, period, count: partitions.length })
         if (copies.length === 0) break
         await this.writeAborted(copies)
       }
@@ -54,8 +55,11 @@ export class OldResults<R extends Result> {
   }
 
   /** Returns the first result for each partition that needs a marker. One without a key can go to any partition. */
-  private takeCopies(results: readonly R[], period: number, count: number): R[] {
-    const periods = getOrInsert(this.periods, (results[0] as R).topic, () => new Map<number, number>())
+  private takeCopies(
+    results: Iterable<R>,
+    { topic, period, count }: { topic: string; period: number; count: number },
+  ): R[] {
+    const periods = getOrInsert(this.periods, topic, () => new Map<number, number>())
     const due = new Set(Array.from({ length: count }, (_, at) => at).filter((at) => periods.get(at) !== period))
     const copies: R[] = []
     for (const result of results) {
@@ -69,4 +73,16 @@ export class OldResults<R extends Result> {
     }
     return copies
   }
+}
+
+function oldestTimestamps(records: readonly Result[]): Map<string, number> {
+  const oldest = new Map<string, number>()
+  let last: Result | undefined
+  for (const record of records) {
+    const { topic, timestamp } = record
+    if (topic === last?.topic && timestamp >= last.timestamp) continue
+    oldest.set(topic, Math.min(timestamp, oldest.get(topic) ?? Infinity))
+    last = record
+  }
+  return oldest
 }

@@ -11,9 +11,7 @@ export interface InputWatchDeps extends OutageWatchDeps {
   readonly client: Client
   /** The input topics, plus the topic that stores the topology. */
   readonly topics: readonly string[]
-  /**
-   * Returns how many partitions of a topic the worker reads, or `Infinity` to ignore partitions added to that topic.
-   */
+  /** Returns how many partitions of a topic the worker reads, or `Infinity` to ignore added ones. */
   readonly partitionCount: (topic: string) => number
   /** Whether another worker has changed which partitions the tasks read. That counts as growth. */
   readonly isOutdated?: () => Promise<boolean>

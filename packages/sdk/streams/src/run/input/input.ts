@@ -42,7 +42,9 @@ export interface Feed {
 /** Reads a partition with a consumer of its own. */
 export function openFeed(client: Client, { topic, partition, offset }: InputPosition, maxBytes = Infinity): Feed {
   const prefetchBytes = Math.ceil(Math.min(maxBytes, PREFETCH_BYTES))
-  const consumer = client.consumer({ assign: [{ topic, partition, from: { offset } }], prefetchBytes })
+  // A small batch is processed before the garbage collector has to copy it, unless a merge keeps it to look ahead.
+  const maxBatchRecords = maxBytes === Infinity ? 500 : undefined
+  const consumer = client.consumer({ assign: [{ topic, partition, from: { offset } }], prefetchBytes, maxBatchRecords })
   const batches = consumer.batches({ includeEmpty: true })[Symbol.asyncIterator]()
   return {
     next: async () => {
@@ -120,9 +122,9 @@ export class Input {
     return this.fetched >= this.awaited.end ? Math.max(this.awaited.at, this.passedAt) : this.passedAt
   }
 
-  /** Whether known records have failed to arrive since a time, which suggests that an open transaction hides them. */
-  isHeld(since: number): boolean {
-    return !this.isFull && this.fetched < this.awaited.end && Math.max(this.awaited.at, this.fetchingSince) < since
+  /** Since when known records have failed to arrive. A long time suggests that an open transaction hides them. */
+  get awaitedSince(): number | null {
+    return !this.isFull && this.fetched < this.awaited.end ? Math.max(this.awaited.at, this.fetchingSince) : null
   }
 
   /** Notes the end offset that was requested `at` a time. The records from `stable` on are not waited for. */

@@ -183,10 +183,12 @@ export class Inputs implements Disposable {
 
   /** Whether all partitions but those of `heads` are fetched as of a time. If not, requests their end offsets. */
   private haveRead(time: number, heads: readonly ConsumedRecord[]): boolean {
-    for (const { topic, head, isFull, readAsOf } of this.all) {
+    for (const { topic, head, isFull, readAsOf, awaitedSince } of this.all) {
       if (isFull || heads.includes(head as ConsumedRecord)) continue
       const needed = this.deps.upstream?.get(topic)?.(time, readAsOf) ?? time
       if (readAsOf > needed) continue
+      // While known records are arriving, a new end offset would tell nothing.
+      if (awaitedSince !== null && awaitedSince > this.deps.world.now() - PAUSE_MS.held) return false
       if (needed < Infinity) void this.fetchEndOffsets()
       return false
     }
@@ -206,7 +208,7 @@ export class Inputs implements Disposable {
       if (ends.includes(null)) this.outage.note()
       // An open transaction can block an input. After the idle timeout, the other inputs stop waiting for it. The
       // blocked input still counts as `unread`, so it holds back the watermark.
-      const held = this.all.filter((input) => input.isHeld(world.now() - 2 * this.idleMs))
+      const held = this.all.filter(({ awaitedSince }) => (awaitedSince ?? Infinity) < world.now() - 2 * this.idleMs)
       // A merged input has to wait, because the hidden records can be older ones of the same keys.
       for (const input of held) if (input.isMerged) this.warnOfWait(input)
       const overdue = held.filter(({ isMerged }) => !isMerged)

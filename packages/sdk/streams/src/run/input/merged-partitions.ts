@@ -109,10 +109,8 @@ export async function* followMerged(
       }
       if (taken.length > 0) yield taken
       if (taken.length === MAX_BATCH_RECORDS) inputs.changed()
-      waits.set(
-        inputs,
-        inputs.wait(POLL_MS).then(() => waits.delete(inputs)),
-      )
+      const waiting = inputs.wait(POLL_MS).then(() => waits.delete(inputs))
+      waits.set(inputs, waiting)
     }
     if (waits.size === all.length) await Promise.race(waits.values())
   }

@@ -51,9 +51,7 @@ export function countPartitions(topology: Topology, { placements, sizes }: Plan)
   return counts
 }
 
-/**
- * Returns the partition counts that are already fixed: those of existing topics, and those that the application sets.
- */
+/** Returns the partition counts that are fixed: those of existing topics, and those that the application sets. */
 export function knownCounts({ name, nodes }: Topology, existing: PartitionCounts): Map<string, number> {
   const counts = new Map<string, number>()
   for (const node of nodes) {

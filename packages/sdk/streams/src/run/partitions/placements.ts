@@ -36,7 +36,7 @@ export class Placements {
   /** Counts the changes of the partitions that the tasks must read. A task commits only within one revision. */
   revision = 0
   private readonly deps: PlanDeps & { readonly world: World }
-  private readonly groups: readonly KeyGroup[]
+  private readonly groups: ReadonlyMap<string, KeyGroup>
   private readonly inputs: readonly string[]
   /** For each repartition topic whose records the producer would misplace, the placement that they follow instead. */
   private readonly routes = new Map<string, Placement>()
@@ -47,7 +47,7 @@ export class Placements {
 
   constructor(deps: PlanDeps & { readonly world: World }) {
     this.deps = deps
-    this.groups = keyGroups(deps.topology.parts)
+    this.groups = new Map(keyGroups(deps.topology.parts).flatMap((own) => topicsOf(own).map((topic) => [topic, own])))
     const sources = deps.topology.parts.flatMap((part) => part.sources)
     this.inputs = sources.flatMap(({ role, topic }) => (role === 'repartition' ? [] : topic))
   }
@@ -59,7 +59,9 @@ export class Placements {
   /** Returns the placement of an input, unless each of its partitions has a task of its own. */
   of(topic: string): Placement | undefined {
     const placement = placementOf(this.plan.placements, topic)
-    return placement?.generation === undefined || isPerPartition(placement, this.groupOf(topic)) ? undefined : placement
+    return placement?.generation === undefined || isPerPartition(placement, this.groups.get(topic))
+      ? undefined
+      : placement
   }
 
   /** Whether each task reads all partitions of an input, and there are several. */
@@ -89,11 +91,10 @@ export class Placements {
     this.plan = { placements, sizes }
     this.revision++
     this.routes.clear()
-    for (const group of this.groups) {
+    for (const [topic, group] of this.groups) {
       const [first] = placedSources(topology, group, counts.get(topicsOf(group)[0] ?? '') ?? 1)
       const placement = placementOf(placements, first?.placedAs ?? '')
-      for (const topic of topicsOf(group))
-        if (placement !== undefined && this.needsRouting(topic, placement)) this.routes.set(topic, placement)
+      if (placement !== undefined && this.needsRouting(topic, placement)) this.routes.set(topic, placement)
     }
     return counts
   }
@@ -172,13 +173,9 @@ export class Placements {
     return encoding !== undefined && (sink.partitionKey === undefined || encoding !== canonical)
   }
 
-  private groupOf(topic: string): KeyGroup | undefined {
-    return this.groups.find((group) => topicsOf(group).includes(topic))
-  }
-
   /** Returns the source whose format decodes the keys of a topic for its placement. */
   private sourceOf(topic: string): SourceNode {
-    const sources = this.groupOf(topic)?.sources ?? this.deps.topology.parts.flatMap((part) => part.sources)
+    const sources = this.groups.get(topic)?.sources ?? this.deps.topology.parts.flatMap((part) => part.sources)
     return sources.find((source) => source.topic === topic) as SourceNode
   }
 }

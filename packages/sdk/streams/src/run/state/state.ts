@@ -311,7 +311,11 @@ export class State implements AsyncDisposable {
   }
 
   private encodeKey(store: string, key: Uint8Array): Buffer {
-    return Buffer.concat([this.storePrefix(store), key])
+    const prefix = this.storePrefix(store)
+    const bytes = Buffer.allocUnsafe(prefix.length + key.length)
+    bytes.set(prefix)
+    bytes.set(key, prefix.length)
+    return bytes
   }
 
   private storePrefix(store: string): Buffer {

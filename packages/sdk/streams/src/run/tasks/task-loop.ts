@@ -401,7 +401,7 @@ export class TaskLoop implements Disposable {
     deps.shared?.offsets.committed(progress)
     this.progress = { ...this.progress, offsets }
     const byTopic = Object.fromEntries(offsets.map(({ topic, offset }) => [topic, offset]))
-    const changelogs = this.commitRecords.changelogPositions(sent)
+    const changelogs = this.commitRecords.changelogPositions(sent.slice(records.length))
     await deps.state.write(changes, { offsets: byTopic, changelogs, completeAt })
     task.written()
     this.written.committed()
