@@ -55,8 +55,11 @@ export class BulkWriter {
   /**
    * Reads the state of the documents that are changed conditionally. If a request reaches the server late, after a
    * timeout or a process pause, its documents have another state by then, and the server rejects it.
+   *
+   * A missing document has no state, so its change gets the next version instead. The server remembers the version of
+   * a deleted document for `index.gc_deletes`, and reports it in a conflict.
    */
-  async readStates(changes: readonly Change[]): Promise<readonly Change[]> {
+  async readStates(changes: readonly Change[], deletedVersion: (change: Change) => bigint): Promise<readonly Change[]> {
     const reads = changes.filter(({ isConditional }) => isConditional)
     if (reads.length === 0) return changes
     const docs = reads.map(({ target, id }) => ({ _index: target.name, _id: id, _source: false }))
@@ -66,7 +69,8 @@ export class BulkWriter {
     return changes.map((change) => {
       if (change.isConditional !== true) return change
       const { found, _seq_no: sequence = -1, _primary_term: term = 0, error } = states.get(change) ?? {}
-      if (found === false) return { ...change, expected: null }
+      if (found === false)
+        return { ...change, expected: null, version: { number: deletedVersion(change) + 1n, from: 'server' } }
       if (sequence >= 0) return { ...change, expected: { if_seq_no: sequence, if_primary_term: term } }
       const reason = failureReason(error === undefined ? response : { ...response, body: { error } })
       const text = `the documents of ${change.target.name} cannot be read: ${reason}`
@@ -112,10 +116,7 @@ export class BulkWriter {
    */
   async write(changes: readonly Change[], maxRequests: number): Promise<ReadonlyMap<Change, Outcome>> {
     const outcomes = new Map<Change, Outcome>()
-    // No condition can say that a document is missing, so a delete of one is not sent.
-    for (const change of changes)
-      if (change.action === 'delete' && change.expected === null) outcomes.set(change, STORED)
-    const batches = this.splitIntoBatches(changes.filter((change) => !outcomes.has(change)))
+    const batches = this.splitIntoBatches(changes)
     let busy: Error | null = null
     const sendAll = async (): Promise<void> => {
       for (let batch = batches.shift(); batch !== undefined; batch = batches.shift())
@@ -172,9 +173,9 @@ export class BulkWriter {
 }
 
 function formatAction({ target, id, action: wanted, document, version, expected }: Change): string {
-  const action = expected === null ? 'create' : wanted
+  const action = expected === null && wanted === 'update' ? 'index' : wanted
   // Different records can have the same timestamp version, so it must exceed the stored one.
-  const versionType = version?.from === 'timestamps' ? 'external' : 'external_gte'
+  const versionType = version?.from === 'timestamps' || version?.from === 'server' ? 'external' : 'external_gte'
   const metadata = {
     _index: target.name,
     ...(id !== null && { _id: id }),
@@ -208,9 +209,8 @@ function requestOutcome(response: SearchResponse): Outcome {
 
 function toOutcome({ action, target, id, expected }: Change, { status, error }: Item): Outcome {
   if (error === undefined) return STORED
-  if (expected !== undefined && (status === 409 || error.type === 'document_missing_exception'))
-    return { kind: 'changed' }
-  if (status === 409 && action !== 'update')
+  if (expected && (status === 409 || error.type === 'document_missing_exception')) return { kind: 'changed' }
+  if (status === 409 && (action !== 'update' || expected === null))
     return { kind: 'outdated', version: BigInt(/current version \[(\d+)\]/.exec(error.reason)?.[1] ?? 0) }
   const reason = [error.reason, error.caused_by?.reason].filter((part) => part !== undefined).join(': ')
   const text = `document ${id} of ${target.name}: ${error.type}: ${reason}`

@@ -1,17 +1,12 @@
 // CDC sources write a primary key change as a tombstone and a new row, marked by headers. The new row may lack large
 // values that only the old document has. So the sink writes the new document first, and then deletes the old one.
-import { isTombstone, parseExactly, type SinkRecord } from '@millrace/connect'
+import { isNewKeyHalf, isOldKeyHalf, isTombstone, parseExactly, type SinkRecord } from '@millrace/connect'
 import { type Change, documentPath } from './changes.ts'
 import { documentId } from './document.ts'
 
-/** Whether the record is the half of a key change that deletes the old key. */
-export function isOldKeyHalf(record: SinkRecord): boolean {
-  return isTombstone(record) && record.headers.some(({ key }) => key === '__debezium.newkey')
-}
-
-/** Whether the record is the half of a key change that creates the new key. */
-export function isNewKeyHalf({ headers }: SinkRecord): boolean {
-  return headers.some(({ key }) => key === '__debezium.oldkey')
+/** Whether the record deletes the document of a row's old key. */
+export function deletesOldKey(record: SinkRecord): boolean {
+  return isTombstone(record) && isOldKeyHalf(record)
 }
 
 /**
@@ -36,7 +31,7 @@ export function joinKeyChanges(changes: readonly Change[], ordered: ReadonlySet<
     const oldId = readOldId(record)
     const ofOld = oldId === null ? [] : (byDocument.get(documentPath({ target, id: oldId })) ?? [])
     const isHalf = (entry: readonly [number, Change] | undefined): boolean =>
-      entry?.[1].records.every(isOldKeyHalf) === true
+      entry?.[1].records.every(deletesOldKey) === true
     const earlier = ofOld.filter(([index]) => index < at)
     const deletes = earlier.slice(earlier.findLastIndex((entry) => !isHalf(entry)) + 1)
     let origins = [id]

@@ -1,4 +1,4 @@
-import type { SinkContext, SinkRecord, TopicPartition } from '@millrace/connect'
+import { isNewKeyHalf, type SinkContext, type SinkRecord, type TopicPartition } from '@millrace/connect'
 import { BulkWriter, type Outcome } from './bulk.ts'
 import {
   type Change,
@@ -12,7 +12,7 @@ import {
 import type { Config } from './config.ts'
 import { InvalidRecordError } from './document.ts'
 import { Indices } from './indices.ts'
-import { isNewKeyHalf, joinKeyChanges, lostFieldsError } from './key-changes.ts'
+import { joinKeyChanges, lostFieldsError } from './key-changes.ts'
 import { OffsetIds } from './offset-ids.ts'
 import { SearchServer } from './search-server.ts'
 import { Targets } from './targets.ts'
@@ -85,7 +85,8 @@ export class RecordWriter {
     this.indices.expire()
     const wanted = await this.toChanges(records)
     if (!(await this.versions.confirm())) return
-    const changes = await this.bulk.complete(await this.bulk.readStates(this.nextRound(wanted)))
+    const deletedVersion = (change: Change): bigint => this.conflicts.get(change.records[0] as SinkRecord) ?? 0n
+    const changes = await this.bulk.complete(await this.bulk.readStates(this.nextRound(wanted), deletedVersion))
     const paths = changes.filter(({ id }) => id !== null).map(documentPath)
     const maxRequests = new Set(paths).size < paths.length ? 1 : this.context.config['max.in.flight.requests']
     const outcomes = await this.bulk.write(changes, maxRequests)
@@ -195,7 +196,9 @@ export class RecordWriter {
   private async isOutdated({ records, target, version }: Change, current: bigint): Promise<boolean> {
     if (version === null) return true
     if (version.from !== 'offsets') {
-      if (version.from === 'header' || current < version.number || versionAfter(version, current) === null) return true
+      const isNewer = version.from === 'header' || current < version.number || versionAfter(version, current) === null
+      if (isNewer && version.from !== 'server') return true
+      if (current === 0n) throw new Error(`${target.name} reports a version conflict without the stored version.`)
       for (const record of records) this.conflicts.set(record, current)
       return false
     }

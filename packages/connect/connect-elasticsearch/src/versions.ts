@@ -36,7 +36,7 @@ const PARTITION_TAGS = 1_000n
 
 export interface Version {
   readonly number: bigint
-  readonly from: VersionKind | 'header'
+  readonly from: VersionKind | 'header' | 'server'
 }
 
 export function timestampVersion({ timestamp, source }: SinkRecord): bigint {

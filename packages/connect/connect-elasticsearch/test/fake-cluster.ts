@@ -155,7 +155,7 @@ export class FakeCluster implements AsyncDisposable {
 
   private apply(
     action: string,
-    { _index, _id = String(this.documents.size), version = 0, version_type, if_seq_no }: ActionMetadata,
+    { _index, _id = String(this.documents.size), version: given, version_type, if_seq_no }: ActionMetadata,
     fields: Fields,
   ): object {
     const status = this.interceptItem(fields)
@@ -168,6 +168,7 @@ export class FakeCluster implements AsyncDisposable {
     const path = `${_index}/${_id}`
     const stored = this.documents.get(path)
     const current = stored?.version ?? this.deletedVersions.get(path) ?? 0
+    const version = given ?? current + 1
     const sequence = this.sequences.get(path) ?? 0
     if (if_seq_no !== undefined && stored === undefined && action === 'update')
       return { status: 404, error: { type: 'document_missing_exception', reason: `[${_id}]: document missing` } }

@@ -136,13 +136,30 @@ it.concurrent.each(['insert', 'upsert'])('a delayed request of write.method=%s c
   }
 })
 
+it.concurrent.each([
+  ['was retried', true],
+  ['was never retried', false],
+])('a delayed upsert that %s does not bring back a deleted document', async (_, isRetried) => {
+  await using cluster = await FakeCluster.start()
+  const config = { 'connection.url': cluster.url, 'write.method': 'upsert' }
+  await using sink = await runSink(elasticsearchSink, config)
+  await sink.put([record('orders', 0, ['key', 'first'])])
+  const [late] = cluster.written
+  if (!isRetried) cluster.deleteIndices()
+  await sink.put([{ ...record('orders', 1, ['key', '']), value: { schema: null, value: null } }])
+  await fetch(cluster.url + late?.path, { method: 'POST', body: late?.text ?? '' })
+  expect(cluster.documents.size).toBe(0)
+  await sink.put([record('orders', 2, ['key', 'again'])])
+  expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'again' })
+})
+
 it.concurrent('upserts although another writer changes the document between the read and the write', async () => {
   await using cluster = await FakeCluster.start()
   await using sink = await runSink(elasticsearchSink, { 'connection.url': cluster.url, 'write.method': 'upsert' })
   const changes = [
-    () => cluster.documents.set('orders/key', { version: 0, document: { own: 1 } }),
+    () => cluster.documents.set('orders/key', { version: 1, document: { own: 1 } }),
     () => cluster.documents.delete('orders/key'),
-    () => cluster.documents.set('orders/key', { version: 0, document: { own: 2 } }),
+    () => cluster.documents.set('orders/key', { version: 3, document: { own: 2 } }),
   ]
   cluster.intercept = (_, path) => (path.includes('_bulk') && changes.shift()?.(), null)
   await sink.put([record('orders', 0, ['key', 'new'])])

@@ -131,6 +131,86 @@ it.each<[string, Properties, boolean]>([
   expect([rows(), run.rejected.length]).toEqual(['1a', 1])
 })
 
+const WRITER = [{ key: '__connect.writer', schema: null, value: 'connect/shop' }]
+const BY_SOURCE = { 'topics.regex': '.*', 'table.name.format': '${source.table}' }
+
+/** A change event that names its source table. Without a row, it is a truncate event. */
+function fromTable(topic: string, table: string, after: Row): RecordToPut {
+  const { key, value } = event(after === null ? 't' : 'c', null, after)
+  return { topic, ...(key && { key }), value: { ...value, value: { ...(value.value as object), source: { table } } } }
+}
+
+function tombstone(id: number): RecordToPut {
+  return { topic: 'users', key: { schema: null, value: { id } }, value: { schema: null, value: null } }
+}
+
+/** Stores each record with a new task, and returns the number of rejected records. */
+async function inTasks(settings: Properties, records: readonly RecordToPut[]): Promise<number> {
+  let rejected = 0
+  for (const [at, record] of records.entries()) {
+    await using run = await runSink(jdbcSink, settings)
+    await run.put([{ ...record, offset: 10 * at }])
+    rejected += run.rejected.length
+  }
+  return rejected
+}
+
+it.each([
+  ['users', '1a', 1],
+  ['others', '', 0],
+])('a sink truncates a table unless an earlier task wrote another topic to it (%s)', async (table, left, rejected) => {
+  const { url, rows } = openFile(`${USERS}; ${USERS.replace('users', 'others')}`)
+  const records = [fromTable('east', 'users', A), fromTable('west', table, A), fromTable('east', 'users', null)]
+  expect([await inTasks({ 'connection.url': url, ...BY_SOURCE }, records), rows()]).toEqual([rejected, left])
+})
+
+it('a sink that cannot record the topics of a table stores its rows, but does not truncate it', async () => {
+  const { url, rows } = openFile(`${USERS}; CREATE TABLE narrow (connector, topic, topic_partition
+    CHECK (topic_partition >= 0), committed_offset, applied, PRIMARY KEY (connector, topic, topic_partition))`)
+  await using run = await runSink(jdbcSink, { 'connection.url': url, 'progress.table': 'narrow', ...BY_SOURCE })
+  await run.put([fromTable('east', 'users', A)])
+  await expect(run.put([fromTable('east', 'users', null)])).rejects.toThrow('narrow cannot be used')
+  expect(rows()).toBe('1a')
+})
+
+it.each([
+  ['users', '2b'],
+  ['others', '1a'],
+])('a sink applies a tombstone without its delete event if its table is certain (%s)', async (table, left) => {
+  const { url, rows } = openFile(`${USERS}; ${USERS.replace('users', 'others')}`)
+  const records = [fromTable('users', 'users', A), fromTable('users', table, B), { ...tombstone(1), headers: WRITER }]
+  expect([await inTasks({ 'connection.url': url, ...BY_SOURCE }, records), rows()]).toEqual([0, left])
+})
+
+it('a sink applies flattened events and tombstones that have no schema', async () => {
+  const { url, rows } = openFile(USERS)
+  const flat = (row: typeof A): RecordToPut => ({ ...tombstone(row.id), value: { schema: null, value: row } })
+  const records = [flat(A), flat(B), tombstone(1), flat({ ...B, name: 'c' })]
+  await inTasks(
+    { 'connection.url': url },
+    records.map((record) => ({ ...record, headers: WRITER })),
+  )
+  expect(rows()).toBe('2c')
+})
+
+/** An insert into a table without a key, as one of the rows of a binlog event. */
+function inBinlog(row: number): RecordToPut {
+  const source = { file: 'binlog.1', pos: 4, row, ts_ms: 1_000 }
+  return { topic: 'users', value: { schema: null, value: { op: 'c', before: null, after: A, source } } }
+}
+
+it.each([
+  ['the last insert in the WAL', [FIRST, FIRST, COPIED, COPIED], '1a 2b'],
+  ['the last rows of a binlog event', [0, 0, 1, 2, 1, 2, 3].map(inBinlog), '1a 1a 1a 1a'],
+])('a sink skips %s when a source that numbers its rows sends them again', async (_, records, expected) => {
+  const { url, rows } = openFile('CREATE TABLE users (id INTEGER, name TEXT)')
+  await inTasks(
+    { 'connection.url': url },
+    records.map((record) => ({ ...record, headers: WRITER })),
+  )
+  expect(rows()).toBe(expected)
+})
+
 it('a sink refuses two fields for one column, and two topics for one table', async () => {
   const { url } = openFile(`${USERS}; CREATE TABLE a_b (id INTEGER)`)
   const settings = { 'connector.class': 'io.debezium.connector.jdbc.JdbcSinkConnector', 'connection.url': url }

@@ -96,6 +96,23 @@ it.skipIf(!HAS_SERVERS)('the position counts the rows of a COPY that share one L
   expect(idsOf(await second.take(601))).toEqual(Array.from({ length: 601 }, (_, at) => at + 401))
 })
 
+it.skipIf(!HAS_SERVERS)('the rows of a COPY without a key have rising sequences, which a restart keeps', async () => {
+  await using database = await createDatabase(server, 'CREATE TABLE items (id integer)')
+  const sequencesOf = (records: readonly SourceRecord[]): readonly number[] =>
+    records.map(({ value }) => Number(JSON.parse((value.value as { source: { sequence: string } }).source.sequence)[1]))
+  const first = await database.read()
+  await commitUntil(first, () => offsetField(first, 'lsn_commit') !== undefined)
+  await database.sql.query("BEGIN; COPY items FROM PROGRAM 'seq 1000'; INSERT INTO items VALUES (0); COMMIT")
+  const committed = sequencesOf(await first.take(400))
+  await first.commit()
+  const { offsets } = first
+  const rest = sequencesOf(await first.take(601))
+  await first.stop()
+  expect([...committed, ...rest].filter((one, at, all) => one <= (all[at - 1] ?? 0))).toEqual([])
+  await using second = await database.read({}, { offsets })
+  expect(sequencesOf(await second.take(601))).toEqual(rest)
+})
+
 it.skipIf(!HAS_SERVERS)('the position behind a logical message is before the commit that follows it', async () => {
   await using database = await createDatabase(server, TABLE)
   const { sql, read, confirmed } = database

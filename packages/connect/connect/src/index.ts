@@ -8,6 +8,7 @@ export { decimalBytes, decimalText, isDecimal, unscaledText, withoutNegativeScal
 export { fitsDouble, isLongNumber, LongNumber, parseExactly, withAllDigits } from './converters/long-numbers.ts'
 export { fileSink } from './file/file-sink.ts'
 export { fileSource } from './file/file-source.ts'
+export { isNewKeyHalf, isOldKeyHalf, KeyChangeTask } from './key-changes.ts'
 export { TIME_TYPES, type TimeType } from './logical-times.ts'
 export { COPIED_TO } from './record.ts'
 export { OPTIONAL_BYTES, orDefault, structValue } from './schema.ts'

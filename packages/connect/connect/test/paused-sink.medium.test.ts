@@ -35,18 +35,22 @@ it.each([
   ['pause', 10_080, VISIT_INTERVAL_MS],
   ['pause', 33, 660_000],
   ['stop', 10_080, VISIT_INTERVAL_MS],
+  ['restart?includeTasks=true', 10_080, VISIT_INTERVAL_MS],
 ])(
   'after a %s for longer than offsets.retention.minutes=%i, a sink resumes where it was',
   async (order, minutes, intervalMs) => {
     const waits = interceptWaits(intervalMs)
     const offsets: number[] = []
+    let isBroken = false
     const sink: SinkConnector = {
       kind: 'sink',
       name: 'list',
       version: '1',
       config: {},
       createTask: () => ({
-        start: () => undefined,
+        start() {
+          if (isBroken) throw new Error('The target is gone.')
+        },
         put: async (records) => void offsets.push(...records.map(({ offset }) => offset)),
       }),
     }
@@ -60,7 +64,8 @@ it.each([
     await create(worker, 'list', { 'connector.class': 'list', topics: 'orders' })
     await producer.send({ topic: 'orders', value: null })
     await expect.poll(() => offsets).toEqual([0])
-    await ask(worker, 'PUT', `/connectors/list/${order}`)
+    isBroken = order.startsWith('restart')
+    await ask(worker, isBroken ? 'POST' : 'PUT', `/connectors/list/${order}`)
     await expect.poll(() => cluster.client.admin.groups.list()).toContainEqual(expect.objectContaining(STOPPED_GROUP))
     await expect.poll(() => waits).toHaveLength(1)
     await producer.send({ topic: 'orders', value: null })
@@ -69,7 +74,9 @@ it.each([
       for (const end of waits.splice(0)) end()
       await expect.poll(() => waits.length).toBeGreaterThan(0)
     }
-    await ask(worker, 'PUT', '/connectors/list/resume')
+    const [method, path] = isBroken ? (['POST', order] as const) : (['PUT', 'resume'] as const)
+    isBroken = false
+    await ask(worker, method, `/connectors/list/${path}`)
     await expect.poll(() => offsets).toEqual([0, 1])
   },
 )

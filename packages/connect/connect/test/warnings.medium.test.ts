@@ -13,11 +13,10 @@ const slow: SourceConnector = {
   createTask: () => ({ poll: () => sleep(50, []) }),
 }
 
-it("a connector's warning is in the validation and the status, whatever strict.guards.enable says", async () => {
-  const guards = { 'strict.guards.enable': 'true' }
-  const config = { ...guards, name: 'own', 'connector.class': 'slow' }
+it("a connector's warning is in the validation and the status", async () => {
+  const config = { name: 'own', 'connector.class': 'slow' }
   await using cluster = await startCluster({ nodes: 1 })
-  await using worker = await startTestWorker(cluster, { connectors: [slow], properties: guards })
+  await using worker = await startTestWorker(cluster, { connectors: [slow] })
   const validated = (await ask(worker, 'PUT', '/connector-plugins/slow/config/validate', config)).body as ConfigInfos
   expect(validated.error_count).toBe(0)
   expect(validated.configs.flatMap(({ value }) => (value.warnings ? [value.name] : []))).toEqual(['delay'])

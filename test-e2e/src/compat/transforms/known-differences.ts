@@ -208,6 +208,7 @@ const VALUES = [
       !('delete.tombstone.handling.mode' in testCase.settings) &&
       (testCase.settings['delete.handling.mode'] === 'rewrite' || /"op":"d"|^$|"payload":null}$/.test(input(testCase))),
   ),
+  known('without a mode, no event is lost', /NewRecordState/, weRefuse(/cannot flatten/)),
   known(
     'a delete without its old row is not lost',
     /NewRecordState/,

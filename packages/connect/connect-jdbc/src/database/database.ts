@@ -108,6 +108,9 @@ export interface Write {
   readonly rows: readonly (readonly SqlValue[])[]
 }
 
+/** For one row. `find` looks for its key, and `deleteOne` deletes one of the rows with its values, including nulls. */
+export type Search = Omit<Write, 'action'> & { readonly action: 'find' | 'deleteOne' }
+
 /** The constraints that make a table sensitive to the order of changes to different rows. */
 export interface Constraints {
   /** Whether a change may read or write any other table, as with triggers and views. */
@@ -190,10 +193,8 @@ export interface Database {
    * partitions that have rows. An empty partition is omitted, because it also survives a reload of all rows.
    */
   identity(table: TableName): Promise<string | null>
-  /** Whether the table has a row with the given key. `rows` must contain exactly one key. */
-  has(key: Omit<Write, 'action'>): Promise<boolean>
-  /** Deletes one of the rows that have these values, including nulls. Returns false if there is none. */
-  deleteOne(table: TableName, columns: readonly Column[], values: readonly SqlValue[]): Promise<boolean>
+  /** Resolves with whether there was such a row. */
+  search(search: Search): Promise<boolean>
   /** Runs a query for one text column, as a part of the transaction. Returns null if it finds no row. */
   firstValue(sql: string): Promise<string | null>
   /** Deletes all rows, as a part of the transaction. */

@@ -4,6 +4,7 @@ import {
   type Column,
   type Database,
   RefusedError,
+  type Search,
   type SqlValue,
   tableSql,
   type Write,
@@ -109,25 +110,17 @@ function sameSql(key: readonly WrittenColumn[], literals: readonly string[]): st
     .join(' AND ')
 }
 
-/** Builds a query that checks whether a row with the given key exists. */
-export function existsSql(database: Database, { table, columns, rows: [row = []] }: Omit<Write, 'action'>): string {
-  return `SELECT 1 FROM ${tableSql(database, table)} WHERE ${sameSql(writtenColumns(database, columns), rowLiterals(row, columns))} LIMIT 1`
-}
-
-export function deleteOneSql(
-  database: Database,
-  { table, columns }: Pick<Write, 'table' | 'columns'>,
-  values: readonly SqlValue[],
-): string {
+export function searchSql(database: Database, { action, table, columns, rows: [values = []] }: Search): string {
   const literals = rowLiterals(values, columns)
   const conditions = writtenColumns(database, columns).map((written) => {
     const { column, name, at } = written
+    if (action === 'find') return sameSql([written], literals)
     if (values[at] === null) return `${name} IS NULL`
     // A JSON column would be compared with a JSON string.
     if (column.kind === 'json') return `JSON_EXTRACT(${name}, '$') = JSON_EXTRACT(${literals[at]}, '$')`
     return sameSql([written], literals)
   })
-  return `DELETE FROM ${tableSql(database, table)} WHERE ${conditions.join(' AND ')} LIMIT 1`
+  return `${action === 'find' ? 'SELECT 1' : 'DELETE'} FROM ${tableSql(database, table)} WHERE ${conditions.join(' AND ')} LIMIT 1`
 }
 
 /** Returns the SQL for all rows, in as few parts as the server allows. */

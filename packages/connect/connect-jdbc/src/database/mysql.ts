@@ -16,6 +16,7 @@ import {
   type ReadValue,
   RefusedError,
   sameKeyError,
+  type Search,
   type Selection,
   SetupError,
   type SqlValue,
@@ -49,15 +50,7 @@ import {
 } from './mysql-errors.ts'
 import { type Capabilities, prepareSession, queryRows } from './mysql-session.ts'
 import { type OpenTransactions, parseInnodbStatus } from './open-transactions.ts'
-import {
-  buildStatement,
-  deleteOneSql,
-  existsSql,
-  joinWithin,
-  literal,
-  namedColumns,
-  statementTexts,
-} from './mysql-statements.ts'
+import { buildStatement, joinWithin, literal, namedColumns, searchSql, statementTexts } from './mysql-statements.ts'
 
 /** How long closing a connection may wait for a statement. */
 const CLOSE_MS = 1_000
@@ -178,14 +171,9 @@ class MysqlDatabase implements Database {
     return (await queryRows(this.connection, sql))[0]?.[0]?.toString() ?? null
   }
 
-  async has(key: Omit<Write, 'action'>): Promise<boolean> {
-    return (await queryRows(this.connection, existsSql(this, key)).catch(withoutRows)).length > 0
-  }
-
-  async deleteOne(table: TableName, columns: readonly Column[], values: readonly SqlValue[]): Promise<boolean> {
-    const sql = deleteOneSql(this, { table, columns }, values)
-    const [{ affectedRows }] = await this.promised.query<mysql.ResultSetHeader>(sql).catch(withoutRows)
-    return affectedRows > 0
+  async search(search: Search): Promise<boolean> {
+    const [result] = await this.promised.query(searchSql(this, search)).catch(withoutRows)
+    return (Array.isArray(result) ? result.length : result.affectedRows) > 0
   }
 
   /**

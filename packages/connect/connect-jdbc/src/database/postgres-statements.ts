@@ -1,75 +1,22 @@
 import type { DatabaseError } from 'pg'
-import {
-  updatableColumns,
-  type Column,
-  type Database,
-  type SqlValue,
-  tableSql,
-  type WiderType,
-  type Write,
-  writableColumns,
-} from './database.ts'
-
-type Search = Omit<Write, 'action'> & { readonly action: 'find' | 'deleteOne' }
-
-interface WrittenColumn {
-  readonly column: Column
-  readonly name: string
-  readonly value: string
-}
+import type { Column, Database, Search, SqlValue, WiderType, Write } from './database.ts'
+import { standardSql } from './standard-statements.ts'
 
 /** Builds a statement that takes one array parameter per column, so its text is the same for any number of rows. */
-export function writeSql(database: Database, { action, table, columns, keyLength }: Write | Search): string {
-  const to = tableSql(database, table)
-  const all = columns.map((column, at): WrittenColumn => {
-    const value = isSentAsText(column) ? `v.c${at}::${column.type}` : `v.c${at}`
-    return { column, name: database.quote(column.name), value }
-  })
+export function writeSql(database: Database, write: Write | Search): string {
+  const { columns } = write
   const arrays = columns.map((column, at) => `$${at + 1}::${isSentAsText(column) ? 'text' : column.type}[]`)
-  const from = `unnest(${arrays.join()}) AS v(${columns.map((_, at) => `c${at}`).join()})`
-  const key = all.slice(0, keyLength)
-  const isSame = key.map((keyPart) => sameSql(keyPart, keyPart.value)).join(' AND ')
-  const others = updatableColumns(all, keyLength)
-  if (action === 'find') return `SELECT FROM ${to} AS t, ${from} WHERE ${isSame}`
-  if (action === 'deleteOne')
-    return `DELETE FROM ${to} WHERE (tableoid, ctid) =
-      (SELECT t.tableoid, t.ctid FROM ${to} AS t, ${from} WHERE ${all.map(sameOrNullSql).join(' AND ')} LIMIT 1)`
-  if (action === 'delete') return `DELETE FROM ${to} AS t USING ${from} WHERE ${isSame}`
-  if (action === 'update')
-    return `UPDATE ${to} AS t SET ${others.map(({ name, value }) => `${name} = ${value}`).join()} FROM ${from} WHERE ${isSame}`
-  const inserted = writableColumns(all)
-  const names = inserted.map(({ name }) => name).join()
-  const insert = `INSERT INTO ${to} AS t (${names}) OVERRIDING SYSTEM VALUE SELECT ${inserted.map(({ value }) => value).join()} FROM ${from}`
-  if (action === 'insert') return insert
-  if (action === 'add') return `${insert} WHERE NOT EXISTS (SELECT FROM ${to} AS t WHERE ${isSame})`
-  return `${insert} ON CONFLICT (${key.map(({ name }) => name).join()}) DO ${conflictSql(key, others)}`
-}
-
-/**
- * Builds the action of `ON CONFLICT`. Under some collations, different keys such as "a" and "A" conflict. A WHERE
- * clause then skips the update, and the caller notices the lower row count. `DO NOTHING` cannot have a WHERE clause, so
- * if there are no other columns to update, a key column is updated instead.
- */
-function conflictSql(key: readonly WrittenColumn[], others: readonly WrittenColumn[]): string {
-  const loose = key.filter(({ column }) => column.isLoose)
-  const set = others.length === 0 ? loose.slice(0, 1) : others
-  if (set.length === 0) return 'NOTHING'
-  const update = `UPDATE SET ${set.map(({ name }) => `${name} = EXCLUDED.${name}`).join()}`
-  return loose.length === 0
-    ? update
-    : `${update} WHERE ${loose.map((keyPart) => sameSql(keyPart, `EXCLUDED.${keyPart.name}`)).join(' AND ')}`
-}
-
-function sameSql({ column, name }: WrittenColumn, value: string): string {
-  const isSame = `t.${name} = ${value}`
-  return column.isLoose ? `${isSame} AND t.${name}::text COLLATE "C" = ${value}::text COLLATE "C"` : isSame
-}
-
-/** Types such as `json` and `point` have no equality operator, so their text is compared. */
-function sameOrNullSql(written: WrittenColumn): string {
-  const { column, name, value } = written
-  const isSame = /^(json|array|other)$/.test(column.kind) ? `t.${name}::text = ${value}::text` : sameSql(written, value)
-  return `(${isSame} OR (t.${name} IS NULL AND ${value} IS NULL))`
+  return standardSql(database, write, {
+    rows: `unnest(${arrays.join()}) AS v(${columns.map((_, at) => `c${at}`).join()})`,
+    rowId: 't.tableoid, t.ctid',
+    value: (column, at) => (isSentAsText(column) ? `v.c${at}::${column.type}` : `v.c${at}`),
+    exact: (text) => `${text}::text COLLATE "C"`,
+    sameOrNull({ column, stored, value }, isSame) {
+      // Types such as `json` and `point` have no equality operator, so their text is compared.
+      const isEqual = /^(json|array|other)$/.test(column.kind) ? `${stored}::text = ${value}::text` : isSame
+      return `(${isEqual} OR (${stored} IS NULL AND ${value} IS NULL))`
+    },
+  })
 }
 
 /** Whether a column's values must be sent as text, because `unnest` would expand arrays and composite types. */

@@ -19,6 +19,7 @@ import {
   type ReadValue,
   renameSql,
   sameKeyError,
+  type Search,
   type Selection,
   type SqlValue,
   type TableName,
@@ -184,15 +185,8 @@ class PostgresDatabase implements Database {
     return (await this.client.query<{ id: string | null }>(sql, [tableSql(this, table)])).rows[0]?.id ?? null
   }
 
-  async has(key: Omit<Write, 'action'>): Promise<boolean> {
-    const sql = writeSql(this, { ...key, action: 'find' })
-    return (await this.client.query(sql, toColumnArrays(key)).catch(withoutRows)).rowCount !== 0
-  }
-
-  async deleteOne(table: TableName, columns: readonly Column[], values: readonly SqlValue[]): Promise<boolean> {
-    const write = { table, columns, keyLength: 0, rows: [values] }
-    const sql = writeSql(this, { ...write, action: 'deleteOne' })
-    return (await this.client.query(sql, toColumnArrays(write)).catch(withoutRows)).rowCount !== 0
+  async search(search: Search): Promise<boolean> {
+    return (await this.client.query(writeSql(this, search), toColumnArrays(search)).catch(withoutRows)).rowCount !== 0
   }
 
   async firstValue(text: string): Promise<string | null> {

@@ -1,9 +1,8 @@
-import type { DatabaseSync, SQLInputValue } from 'node:sqlite'
+import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
 import { toChunks } from '@millrace/base'
 import { DECIMAL, type Schema, TIME_TYPES } from '@millrace/connect'
 import type { Address } from './connection-url.ts'
 import {
-  updatableColumns,
   type Column,
   type ColumnKind,
   type Constraints,
@@ -20,14 +19,15 @@ import {
   type Reference,
   renameSql,
   sameKeyError,
+  type Search,
   type Selection,
   type SqlValue,
   type TableName,
   tableSql,
   type Write,
-  writableColumns,
 } from './database.ts'
 import { classifyError } from './sqlite-errors.ts'
+import { type Dialect, standardSql } from './standard-statements.ts'
 import type { OpenTransactions } from './open-transactions.ts'
 
 /** A connection to SQLite. The database runs in this process, so its calls are synchronous. */
@@ -145,19 +145,9 @@ class SqliteDatabase implements Database {
     return String(version)
   }
 
-  async has({ table, columns, rows: [row = []] }: Omit<Write, 'action'>): Promise<boolean> {
-    const isSame = columns.map(({ name }) => `${this.quote(name)} COLLATE BINARY = ?`).join(' AND ')
-    const isIndexed = columns.map(({ name }) => `${this.quote(name)} = ?`).join(' AND ')
-    const values = columns.map((column, at) => toInputValue(row[at] as SqlValue, column))
-    const sql = `SELECT 1 FROM ${tableSql(this, table)} WHERE ${isSame} AND ${isIndexed}`
-    return this.database.prepare(sql).get(...values, ...values) !== undefined
-  }
-
-  async deleteOne(table: TableName, columns: readonly Column[], values: readonly SqlValue[]): Promise<boolean> {
-    const [from, isSame] = [tableSql(this, table), columns.map(({ name }) => `${this.quote(name)} COLLATE BINARY IS ?`)]
-    const sql = `DELETE FROM ${from} WHERE _rowid_ = (SELECT _rowid_ FROM ${from} WHERE ${isSame.join(' AND ')})`
-    const inputs = columns.map((column, at) => toInputValue(values[at] as SqlValue, column))
-    return Number(this.database.prepare(sql).run(...inputs).changes) > 0
+  async search(search: Search): Promise<boolean> {
+    const [statement, values] = [this.prepare(search), toInputs(search.rows[0] ?? [], search.columns)]
+    return search.action === 'find' ? statement.get(values) !== undefined : Number(statement.run(values).changes) > 0
   }
 
   async firstValue(sql: string): Promise<string | null> {
@@ -199,20 +189,17 @@ class SqliteDatabase implements Database {
   }
 
   async write(writes: readonly Write[]): Promise<void> {
-    for (const write of writes) this.run(write)
+    for (const write of writes) {
+      const [statement, key] = [this.prepare(write), write.columns.slice(0, write.keyLength)]
+      const mustChange = write.action === 'upsert' && key.some(({ isLoose }) => isLoose)
+      for (const row of write.rows)
+        if (Number(statement.run(toInputs(row, write.columns)).changes) === 0 && mustChange) throw sameKeyError(key)
+    }
   }
 
-  private run(write: Write): void {
-    const statement = this.database.prepare(writeSql(this, write))
-    for (const row of write.rows) {
-      const values: Record<string, SQLInputValue> = {}
-      for (const [at, column] of write.columns.entries())
-        if (isBound(write, at)) values[`c${at}`] = toInputValue(row[at] as SqlValue, column)
-      const { changes } = statement.run(values)
-      const key = write.columns.slice(0, write.keyLength)
-      if (write.action === 'upsert' && Number(changes) === 0 && key.some(({ isLoose }) => isLoose))
-        throw sameKeyError(key)
-    }
+  private prepare(write: Write | Search): StatementSync {
+    // A generated column has a value, but no parameter.
+    return this.database.prepare(standardSql(this, write, DIALECT), { allowUnknownNamedParameters: true })
   }
 
   async *read({ sql, pageRows }: Read): AsyncGenerator<readonly (readonly ReadValue[])[]> {
@@ -279,37 +266,18 @@ export const sqlite: Driver = {
   isTlsUnsupported: () => false,
 }
 
-/** Whether the statement has a parameter for this column. Binding an unused parameter is an error. */
-function isBound({ action, columns, keyLength }: Write, at: number): boolean {
-  const column = columns[at] as Column
-  if (action === 'delete' || action === 'update') return at < keyLength || column.isComputed !== true
-  return column.isComputed !== true || (action === 'add' && at < keyLength)
+const DIALECT: Dialect = {
+  rows: null,
+  rowId: '_rowid_',
+  value: (_, at) => `:c${at}`,
+  exact: (text) => `${text} COLLATE BINARY`,
+  sameOrNull: ({ stored, value }) => `${stored} COLLATE BINARY IS ${value}`,
 }
 
-function writeSql(database: Database, { action, table, columns, keyLength }: Write): string {
-  const to = tableSql(database, table)
-  const all = columns.map((column, at) => ({ column, name: database.quote(column.name), value: `:c${at}` }))
-  const key = all.slice(0, keyLength)
-  const same = ({ column, name }: (typeof all)[number], value: string): string =>
-    column.isLoose ? `${name} = ${value} AND ${name} COLLATE BINARY = ${value}` : `${name} = ${value}`
-  const isSame = key.map((keyPart) => same(keyPart, keyPart.value)).join(' AND ')
-  const others = updatableColumns(all, keyLength)
-  if (action === 'delete') return `DELETE FROM ${to} WHERE ${isSame}`
-  if (action === 'update')
-    return `UPDATE ${to} SET ${others.map(({ name, value }) => `${name} = ${value}`).join()} WHERE ${isSame}`
-  const inserted = writableColumns(all)
-  const values = inserted.map(({ value }) => value).join()
-  const insert = `INSERT INTO ${to} (${inserted.map(({ name }) => name).join()})`
-  if (action === 'add') return `${insert} SELECT ${values} WHERE NOT EXISTS (SELECT 1 FROM ${to} WHERE ${isSame})`
-  if (action === 'insert') return `${insert} VALUES (${values})`
-  const loose = key.filter(({ column }) => column.isLoose)
-  const set = (others.length === 0 ? loose.slice(0, 1) : others).map(({ name }) => `${name} = excluded.${name}`)
-  const where =
-    loose.length === 0
-      ? ''
-      : ` WHERE ${loose.map((keyPart) => same(keyPart, `excluded.${keyPart.name}`)).join(' AND ')}`
-  const change = set.length === 0 ? 'NOTHING' : `UPDATE SET ${set.join()}${where}`
-  return `${insert} VALUES (${values}) ON CONFLICT (${key.map(({ name }) => name).join()}) DO ${change}`
+function toInputs(row: readonly SqlValue[], columns: readonly Column[]): Record<string, SQLInputValue> {
+  const values: Record<string, SQLInputValue> = {}
+  for (const [at, column] of columns.entries()) values[`c${at}`] = toInputValue(row[at] as SqlValue, column)
+  return values
 }
 
 function toInputValue(value: SqlValue, { kind }: Column): SQLInputValue {

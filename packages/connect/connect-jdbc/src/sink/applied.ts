@@ -1,5 +1,6 @@
 // The rules that decide whether a record was applied before.
 import type { SinkRecord } from '@millrace/connect'
+import { isRepaired } from './change-event.ts'
 import type { ParsedRecord } from './key-changes.ts'
 import { NO_CHANGES, type RecentChanges, upgraded } from './recent-changes.ts'
 import { advancePosition, isBefore, isSamePosition, type LogPosition } from './source-position.ts'
@@ -23,10 +24,10 @@ export interface Applied {
   readonly position: LogPosition | null
   /** The position that was reached before a late change. The changes up to it are applied a second time. */
   readonly replayEnd?: LogPosition | undefined
-  /** How many further changes were applied at `position` after the first, as the rows of one statement are. */
-  readonly ties?: number | undefined
-  /** How many of the changes at `position` are still to come again, after the source has gone back before them. */
-  readonly repeats?: number | undefined
+  /** The `rowNumber` of the last applied change. */
+  readonly appliedRow?: number | undefined
+  /** The `rowNumber` of the last change at `position` that was read. Absent after the source has gone back before it. */
+  readonly row?: number | undefined
   readonly recent: RecentChanges
   /** Whether the last record was a duplicate delete. Its tombstone has no log position, and must be skipped as well. */
   readonly skipsTombstone: boolean
@@ -69,24 +70,37 @@ export function withRecord(
  * Moves past a record that is applied. If its change is late, the position moves backwards. That is intended: the late
  * change may overwrite newer data, so the newer changes must be applied again when they are redelivered.
  */
-export function withChange(last: Applied, record: SinkRecord, found: LogPosition | null): Applied {
-  const read = withRecord(last, record, BEGINNING)
+export function withChange(last: Applied, step: ParsedRecord, found: LogPosition | null): Applied {
+  const read = withRecord(last, step.record, BEGINNING)
   const end = last.replayEnd ?? last.position
   const isReplayed =
     end !== null && (found === null || isBefore(found, end) || (end === last.replayEnd && isSamePosition(found, end)))
   const position = advancePosition(found, last.position)
-  const ties = isSamePosition(found, last.position) ? (last.ties ?? 0) + 1 : undefined
-  return { ...read, position, ties, repeats: undefined, replayEnd: isReplayed ? end : undefined }
+  const row = rowNumber(step, found, last)
+  return { ...read, position, row, appliedRow: row, replayEnd: isReplayed ? end : undefined }
 }
 
 /**
- * Whether a change without a key repeats one at the last position. It has no row that could show this. In the WAL, only
- * inserts share a position.
+ * Returns the number of a change without a key among those at its position. Millrace's connectors number the rows of
+ * a binlog event, and give each such change in the WAL a position of its own. Otherwise the changes can only be counted.
+ * In the WAL, only inserts share a position.
  */
-export function repeatsLastChange({ record, event }: ParsedRecord, found: LogPosition | null, last: Applied): boolean {
-  const { position, repeats = 0 } = last
-  if ((record.key.value ?? null) !== null || !isSamePosition(found, position)) return false
-  return (found?.ms ?? 0) <= (position?.ms ?? 0) && (repeats > 0 || (event.hasOldRow && 'lsn' in (event.source ?? {})))
+export function rowNumber(
+  { record, event }: ParsedRecord,
+  found: LogPosition | null,
+  last: Applied,
+): number | undefined {
+  if (found === null || (record.key.value ?? null) !== null) return undefined
+  if (isRepaired(record)) return Number(event.source?.['row'] ?? 0)
+  const isFirst = !isSamePosition(found, last.position) || (event.hasOldRow && 'lsn' in (event.source ?? {}))
+  return isFirst ? 0 : (last.row ?? -1) + 1
+}
+
+/** Whether a change without a key repeats one at the last position. It has no row that could show this. */
+export function repeatsLastChange(step: ParsedRecord, found: LogPosition | null, last: Applied): boolean {
+  const { position, appliedRow = -1 } = last
+  if (!isSamePosition(found, position) || (found?.ms ?? 0) > (position?.ms ?? 0)) return false
+  return (rowNumber(step, found, last) ?? Infinity) <= appliedRow
 }
 
 /** Whether a change creates a row that an earlier copy of it may have created. */

@@ -41,11 +41,12 @@ export type RecordKind = 'keyed-change' | 'other'
 
 /**
  * Tells change events with a key from other records. Flattened events and tombstones show their origin only in the
- * names of their schemas, so a tombstone without such a name has the kind of the record before it.
+ * names of their schemas or in a header, so a tombstone without these has the kind of the record before it.
  */
 export function recordKind(record: SinkRecord, before: RecordKind): RecordKind {
   const { key, value } = record
   if ((key.value ?? null) === null) return 'other'
+  if (key.schema === null && isFields(key.value) && isRepaired(record)) return 'keyed-change'
   const hasKeyName = /(^|\.)Key$/.test(key.schema?.name ?? '')
   if (isTombstone(record)) return hasKeyName ? 'keyed-change' : before
   const isFlattened = hasKeyName && /(^|\.)Value$/.test(value.schema?.name ?? '')

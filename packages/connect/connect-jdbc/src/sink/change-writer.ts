@@ -2,6 +2,7 @@ import {
   type Database,
   inSavepoint,
   RefusedError,
+  type Search,
   type SqlValue,
   type TableName,
   RolledBackError,
@@ -26,6 +27,8 @@ export interface Change extends ChangeRecords {
   readonly before?: readonly SqlValue[]
   /** Whether the source may have sent this change before. */
   readonly mayBeDuplicate?: boolean
+  /** Whether the table can have several rows with the key, which a row that the source has read replaces. */
+  readonly replacesRows?: boolean
   /** For a merged change, the original changes in order. Changes to a row are merged while they await a retry. */
   readonly parts?: readonly Change[]
 }
@@ -79,12 +82,15 @@ export class ChangeWriter {
       lastRows.set(table, row)
       if (before !== undefined) {
         await store()
-        if (!(await this.database.deleteOne(table, row.columns, before))) throw missingRowError(table)
+        const search: Search = { action: 'deleteOne', table, columns: row.columns, keyLength: 0, rows: [before] }
+        if (!(await this.database.search(search))) throw missingRowError(table)
         if (operation === 'write') pending.push({ table, operation, row })
       } else if (operation === 'truncate' || change.oldKeys.length > 0 || (change.hasMoved && isPartial(row))) {
         await store()
         await (operation === 'truncate' ? this.database.empty(table) : this.move(change))
-      } else pending.push({ table, operation, row })
+      } else if (change.replacesRows === true && !isPartial(row))
+        pending.push({ table, operation: 'delete', row }, { table, operation, row })
+      else pending.push({ table, operation, row })
     }
     await store()
   }
@@ -162,7 +168,7 @@ export class ChangeWriter {
   private async hasAny(table: TableName, keys: readonly Row[]): Promise<boolean | null> {
     let exists = false
     const lookUp = async (): Promise<void> => {
-      for (const key of keys) exists ||= await this.database.has(extractKey(table, key))
+      for (const key of keys) exists ||= await this.database.search(extractKey(table, key))
     }
     return (await this.attempt([], lookUp)) === null ? exists : null
   }
@@ -226,10 +232,10 @@ export class ChangeWriter {
     const key = extractKey(table, row)
     const writes: Write[] = []
     let isRenamed = false
-    let isThere = await database.has(key)
+    let isThere = await database.search(key)
     const canRename = operation === 'write' && key.columns.every((column) => !(column.isFixed ?? column.isComputed))
     for (const former of oldKeys.map((oldKey) => extractKey(table, oldKey)))
-      if (!isThere && canRename && (await database.has(former))) {
+      if (!isThere && canRename && (await database.search(former))) {
         const rows = [[...former.rows[0], ...key.rows[0]]]
         writes.push({ ...key, action: 'update', columns: [...former.columns, ...key.columns], rows })
         isThere = isRenamed = true
@@ -245,7 +251,7 @@ export const NO_ROW: Row = { columns: [], values: [], keyLength: 0 }
 
 function extractKey(table: TableName, { columns, values, keyLength }: Row) {
   const rows = [values.slice(0, keyLength) as SqlValue[]] as const
-  return { table, keyLength, columns: columns.slice(0, keyLength), rows }
+  return { action: 'find' as const, table, keyLength, columns: columns.slice(0, keyLength), rows }
 }
 
 function rowId({ table }: Change, row: Row): string {

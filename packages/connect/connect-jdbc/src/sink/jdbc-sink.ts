@@ -1,10 +1,19 @@
 import { VERSION } from '@millrace/base'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { SinkConnector, SinkContext, SinkOffset, SinkRecord, SinkTask, TopicPartition } from '@millrace/connect'
+import {
+  isOldKeyHalf,
+  KeyChangeTask,
+  type SinkConnector,
+  type SinkContext,
+  type SinkOffset,
+  type SinkRecord,
+  type SinkTask,
+  type TopicPartition,
+} from '@millrace/connect'
 import { parseAddress, authenticationProblems } from '../connection-config.ts'
 import { Session } from '../database/session.ts'
 import { type RecordKind, recordKind } from './change-event.ts'
-import { isOldKeyHalf, incompleteKeyChanges } from './key-changes.ts'
+import { incompleteKeyChanges } from './key-changes.ts'
 import { Progress } from './progress.ts'
 import { RecordWriter } from './record-writer.ts'
 import {
@@ -16,6 +25,7 @@ import {
   sinkSettings,
 } from './sink-config.ts'
 import { TableNames } from './table-names.ts'
+import { TableTopics } from './table-topics.ts'
 import { JdbcVerifier } from './verifier.ts'
 
 /**
@@ -40,15 +50,10 @@ export const jdbcSink: SinkConnector<typeof SINK_KEYS> = {
   createTask: () => new JdbcSinkTask(),
 }
 
-/**
- * How long a key change's delete event waits for the matching create event. The wait is limited because a filter may
- * have dropped the create event.
- */
-const KEY_CHANGE_MS = 5 * 60_000
 /** How long stopping a task waits for the database. */
 const STOP_MS = 2_000
 
-class JdbcSinkTask implements SinkTask<SinkConfig> {
+class JdbcSinkTask extends KeyChangeTask implements SinkTask<SinkConfig> {
   private context!: SinkContext<SinkConfig>
   private settings!: SinkSettings
   private session: Session | null = null
@@ -56,15 +61,10 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
   private writers!: Readonly<Record<RecordKind, RecordWriter>>
   /** The kind of each partition's last record. */
   private readonly kinds = new WeakMap<TopicPartition, RecordKind>()
-  /**
-   * The offset after the last stored record of each partition. The map is keyed by object identity, because all records
-   * of a partition share one `TopicPartition` object.
-   */
-  private readonly stored = new Map<TopicPartition, number>()
   /** The records that a failed `put` had already stored. They are skipped on redelivery to avoid duplicate inserts. */
   private readonly done = new Set<SinkRecord>()
-  /** The delete records of each key change whose create record has not arrived yet. */
-  private readonly held = new Map<TopicPartition, { readonly records: readonly SinkRecord[]; readonly dueMs: number }>()
+  /** The partitions of the batch that contain key changes, and are the only ones of their topics. */
+  private whole = new Set<TopicPartition>()
   private isWriting = false
 
   start(context: SinkContext<SinkConfig>): void {
@@ -74,46 +74,32 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
     this.settings = settings
     this.session = session
     this.progress = settings.progressTable === null ? null : new Progress(settings.progressTable, session, context)
-    const deps = { session, context, progress: this.progress, names: new TableNames(settings, context.properties) }
+    const topics = new TableTopics(this.progress, settings.tableFormat, context.properties)
+    const deps = { session, context, progress: this.progress, names: new TableNames(settings), topics }
     const forOthers = sinkSettings(context.config, context.properties, 'other')
     const writer = new RecordWriter(settings, deps)
     const isSame = (['mode', 'keyMode', 'deletes'] as const).every((key) => forOthers[key] === settings[key])
     this.writers = { 'keyed-change': writer, other: isSame ? writer : new RecordWriter(forOthers, deps) }
   }
 
-  async put(records: readonly SinkRecord[]): Promise<void> {
+  override async put(records: readonly SinkRecord[]): Promise<void> {
     const { batchSize } = this.settings
     const open = this.done.size === 0 ? records : records.filter((record) => !this.done.has(record))
     for (let at = 0; at < open.length; at += batchSize) {
       const batch = open.slice(at, at + batchSize)
-      const held = [...this.held].filter(([source]) => batch.some((record) => record.source === source))
-      const all = [...held.flatMap(([, one]) => one.records), ...batch]
-      const whole = await this.wholeTopics(all)
-      const later = incompleteKeyChanges(all, whole)
-      await this.store(later.length === 0 ? all : all.filter((record) => !later.includes(record)), whole)
-      for (const [source, own] of Map.groupBy(later, (record) => record.source))
-        this.held.set(source, { records: own, dueMs: Date.now() + KEY_CHANGE_MS })
+      await super.put(batch)
       for (const record of batch) this.done.add(record)
     }
     this.done.clear()
   }
 
-  async flush(): Promise<readonly SinkOffset[]> {
-    for (const { records, dueMs } of this.held.values()) if (Date.now() >= dueMs) await this.store(records, new Set())
+  override async flush(): Promise<readonly SinkOffset[]> {
     await this.saveCommitted()
-    return this.offsets()
+    return super.flush()
   }
 
   committed(offsets: readonly SinkOffset[]): void {
     for (const { offset, ...partition } of offsets) this.progress?.committed(partition, offset)
-  }
-
-  /**
-   * Drops the held records. The next owner resumes after the last stored batch, and rereads any unfinished key change.
-   */
-  close(partitions: readonly TopicPartition[]): readonly SinkOffset[] {
-    for (const partition of partitions) this.held.delete(partition)
-    return this.offsets()
   }
 
   async stop(): Promise<void> {
@@ -121,13 +107,12 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
     await this.session?.close()
   }
 
-  private async store(records: readonly SinkRecord[], whole: ReadonlySet<TopicPartition>): Promise<void> {
+  protected async store(records: readonly SinkRecord[]): Promise<void> {
     for (const [writer, own] of this.splitByWriter(records)) {
       this.isWriting = true
-      await writer.store(own, whole).finally(() => (this.isWriting = false))
+      await writer.store(own, this.whole).finally(() => (this.isWriting = false))
       for (const record of own) {
-        this.stored.set(record.source, record.offset + 1)
-        this.held.delete(record.source)
+        this.onStored(record)
         this.done.add(record)
       }
     }
@@ -147,14 +132,12 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
     return runs
   }
 
-  /**
-   * Returns the partitions that contain primary key changes, for single-partition topics only. In other topics, the
-   * delete and the create of a key change may go to different partitions.
-   */
-  private async wholeTopics(records: readonly SinkRecord[]): Promise<ReadonlySet<TopicPartition>> {
-    const sources = new Set(this.settings.deletes ? records.filter(isOldKeyHalf).map(({ source }) => source) : [])
-    for (const source of sources) if ((await this.context.topic(source.topic)).partitions > 1) sources.delete(source)
-    return sources
+  /** With several partitions, the delete and the create of a key change may go to different ones. */
+  protected async findIncomplete(records: readonly SinkRecord[]): Promise<readonly SinkRecord[]> {
+    const whole = new Set(this.settings.deletes ? records.filter(isOldKeyHalf).map(({ source }) => source) : [])
+    for (const source of whole) if ((await this.context.topic(source.topic)).partitions > 1) whole.delete(source)
+    this.whole = whole
+    return incompleteKeyChanges(records, whole)
   }
 
   private async saveCommitted(): Promise<void> {
@@ -162,11 +145,5 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
       this.context.log.warn({ error }, 'committed offsets cannot be recorded in the progress table now')
       return this.session?.close()
     })
-  }
-
-  private offsets(): readonly SinkOffset[] {
-    const offsets = Array.from(this.stored, ([{ topic, partition }, offset]) => ({ topic, partition, offset }))
-    this.stored.clear()
-    return offsets
   }
 }

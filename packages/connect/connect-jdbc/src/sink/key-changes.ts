@@ -2,7 +2,7 @@
 // The sink merges them into one update of the key. Deleting and reinserting the row would lose its child rows, and any
 // large values that the records omit.
 import { isDeepStrictEqual } from 'node:util'
-import type { SinkRecord, TopicPartition } from '@millrace/connect'
+import { isNewKeyHalf, isOldKeyHalf, type SinkRecord, type TopicPartition } from '@millrace/connect'
 import { type ChangeEvent, changeEvent } from './change-event.ts'
 import { isBefore, type LogPosition, parseLogPosition } from './source-position.ts'
 
@@ -20,16 +20,6 @@ export interface ParsedRecord {
 
 /** The records that make up one change. */
 export type ChangeRecords = Pick<ParsedRecord, 'record' | 'left'>
-
-/** Whether the record is the half of a key change that deletes the old key. */
-export function isOldKeyHalf({ headers }: SinkRecord): boolean {
-  return headers.some(({ key }) => key === '__debezium.newkey')
-}
-
-/** Whether the record is the half of a key change that creates the new key. */
-export function isNewKeyHalf({ headers }: SinkRecord): boolean {
-  return headers.some(({ key }) => key === '__debezium.oldkey')
-}
 
 /** Joins the records of each key change within a partition. `whole` lists the partitions of single-partition topics. */
 export function joinKeyChanges(

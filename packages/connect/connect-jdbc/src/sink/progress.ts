@@ -9,7 +9,7 @@ import {
   type TopicDescription,
   type TopicPartition,
 } from '@millrace/connect'
-import { type Column, type Database, SetupError, type TableName, tableSql } from '../database/database.ts'
+import { type Column, type Database, SetupError, type TableName, tableSql, type Write } from '../database/database.ts'
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
 import {
@@ -19,6 +19,7 @@ import {
   mayBeDuplicate,
   parseApplied,
   repeatsLastChange,
+  rowNumber,
   wasRead,
   withChange,
   withRecord,
@@ -143,6 +144,26 @@ export class Progress {
     this.invalidate()
   }
 
+  /** Writes a row that is no checkpoint, outside of a transaction. */
+  async writeRow(database: Database, place: TopicPartition, values: readonly [number, string]): Promise<void> {
+    if ((await this.withAdvice(() => database.target(this.table))) === null) await this.create(database)
+    await this.withAdvice(async () => {
+      this.columns = await database.target(this.table)
+      await this.upsert(database, [[...this.rowKey(place), ...values]])
+    })
+  }
+
+  /** Runs a query, given its FROM clause. Resolves with null if it finds no row, or the table is missing. */
+  async firstValue(database: Database, sql: (from: string) => string): Promise<string | null> {
+    this.columns ??= await database.target(this.table)
+    return this.columns && database.firstValue(sql(`FROM ${tableSql(database, this.table)}`))
+  }
+
+  private upsert(database: Database, rows: Write['rows']): Promise<void> {
+    const { table, columns } = this
+    return database.write([{ action: 'upsert', table, columns: columns ?? [], keyLength: KEY_LENGTH, rows }])
+  }
+
   /** Filters out the records that were already applied, and writes the new checkpoints in the open transaction. */
   async advance(
     database: Database,
@@ -172,12 +193,12 @@ export class Progress {
         isBefore(found, last.position) &&
         (await this.isRepeated(record, found, own.history))
       ) {
-        const repeats = isSentBack(record) ? last.repeats : (last.ties ?? 0) + 1
-        own.applied = { ...withRecord(last, record, { skipsTombstone: event.operation === 'delete' }), repeats }
+        const row = isSentBack(record) ? last.row : undefined
+        own.applied = { ...withRecord(last, record, { skipsTombstone: event.operation === 'delete' }), row }
       } else if (repeatsLastChange(step, found, last))
-        own.applied = { ...withRecord(last, record, BEGINNING), repeats: (last.repeats ?? 1) - 1 }
+        own.applied = { ...withRecord(last, record, BEGINNING), row: rowNumber(step, found, last) }
       else {
-        own.applied = withChange(last, record, found)
+        own.applied = withChange(last, step, found)
         if (found !== null) own.history.add(step, found, own.applied.position ?? found)
         fresh.push(mayBeDuplicate(step, last, own.applied) ? { ...step, mayBeDuplicate: true } : step)
       }
@@ -190,7 +211,7 @@ export class Progress {
       rows.push([...this.rowKey(source), own.committed, formatApplied(applied)])
       for (const [page, digests] of history.newPages) rows.push([...this.rowKey(pageKey(source, page)), 0, digests])
     }
-    await database.write([{ action: 'upsert', table: this.table, columns: this.columns, keyLength: KEY_LENGTH, rows }])
+    await this.upsert(database, rows)
     return { fresh, notes: checkpoints }
   }
 
@@ -312,11 +333,10 @@ export class Progress {
    * Such a transaction holds a lock on the checkpoint row, so this method blocks by writing that row, and then rolls
    * back. A SELECT would not work, because it cannot see or lock a row whose insert is uncommitted.
    */
-  private async awaitWriters(database: Database, columns: readonly Column[], source: TopicPartition): Promise<void> {
-    const rows = [[...this.rowKey(source), 0, '']]
+  private async awaitWriters(database: Database, source: TopicPartition): Promise<void> {
     await database.execute(database.begin)
     try {
-      await database.write([{ action: 'upsert', table: this.table, columns, keyLength: KEY_LENGTH, rows }])
+      await this.upsert(database, [[...this.rowKey(source), 0, '']])
     } finally {
       await database.execute('ROLLBACK').catch(() => undefined)
     }
@@ -332,7 +352,7 @@ export class Progress {
   }
 
   /** Returns the FROM and WHERE clauses for this connector's rows about a topic. */
-  private rowsSql(database: Database, { topic }: TopicPartition): string {
+  rowsSql(database: Database, { topic }: TopicPartition): string {
     const isOwn = [this.context.connector, topic].map((value, at) => {
       const column = this.columns?.[at] as Column
       return `${column.name} = ${database.defaultSql(value, column)}`
@@ -341,9 +361,8 @@ export class Progress {
   }
 
   private async read(database: Database, source: TopicPartition): Promise<Checkpoint> {
-    const { columns } = this
-    if (columns === null) return NO_CHECKPOINT
-    await this.awaitWriters(database, columns, source)
+    if (this.columns === null) return NO_CHECKPOINT
+    await this.awaitWriters(database, source)
     const sql = `SELECT committed_offset, applied ${this.rowsSql(database, source)} AND topic_partition = ${source.partition}`
     let found = NO_CHECKPOINT
     for await (const page of database.read({ sql, columns: [], pageRows: 2 }))
@@ -362,9 +381,9 @@ export class Progress {
   }
 
   /** Runs a step on the progress table. Without that table, a crash would make the sink apply records twice. */
-  private async withAdvice(step: () => Promise<void>): Promise<void> {
+  private async withAdvice<T>(step: () => Promise<T>): Promise<T> {
     try {
-      await step()
+      return await step()
     } catch (error) {
       if (/lost|conflict/.test(this.session.classifyError(error))) throw error
       throw new SetupError(

@@ -1,4 +1,11 @@
-import { isUnavailable, type SinkContext, type SinkRecord, type TopicPartition } from '@millrace/connect'
+import {
+  isOldKeyHalf,
+  isTombstone,
+  isUnavailable,
+  type SinkContext,
+  type SinkRecord,
+  type TopicPartition,
+} from '@millrace/connect'
 import {
   type Constraints,
   type Database,
@@ -11,13 +18,14 @@ import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
 import { type ChangeEvent, changeEvent } from './change-event.ts'
 import { type Change, ChangeWriter, RolledBackByRejection } from './change-writer.ts'
-import { type ChangeRecords, joinAcross, joinKeyChanges, isOldKeyHalf, type ParsedRecord } from './key-changes.ts'
+import { type ChangeRecords, joinAcross, joinKeyChanges, type ParsedRecord } from './key-changes.ts'
 import { type Layout, Layouts } from './layout.ts'
 import type { Checkpoints, Progress } from './progress.ts'
 import { RoundedColumns } from './rounded-columns.ts'
 import type { SinkConfig, SinkSettings } from './sink-config.ts'
 import { type CopyDefinition, type KeyBinding, SourceKeys } from './source-keys.ts'
 import type { TableNames } from './table-names.ts'
+import type { TableTopics } from './table-topics.ts'
 import { type TableChange, Tables } from './tables.ts'
 import { NeedsChange, Target } from './target.ts'
 import { WriteOrder } from './write-order.ts'
@@ -48,6 +56,7 @@ export interface WriterDeps {
   readonly context: SinkContext<SinkConfig>
   readonly progress: Progress | null
   readonly names: TableNames
+  readonly topics: TableTopics
 }
 
 /** Carries a non-database error out of the transaction, which is rolled back. */
@@ -70,19 +79,23 @@ export class RecordWriter {
   private readonly context: SinkContext<SinkConfig>
   private readonly progress: Progress | null
   private readonly names: TableNames
+  private readonly topics: TableTopics
   private readonly layouts: Layouts
   private readonly tables: Tables
   private readonly rounded: RoundedColumns
   /** The records already reported as rejected, so that a retry of their batch does not report them again. */
   private readonly rejected = new WeakSet<SinkRecord>()
+  /** The offset of each partition's last delete event, or of the last tombstone that has followed it. */
+  private readonly deleted = new WeakMap<TopicPartition, number>()
   private duplicates = 0
 
-  constructor(settings: SinkSettings, { session, context, progress, names }: WriterDeps) {
+  constructor(settings: SinkSettings, { session, context, progress, names, topics }: WriterDeps) {
     this.settings = settings
     this.session = session
     this.context = context
     this.progress = progress
     this.names = names
+    this.topics = topics
     this.layouts = new Layouts(settings)
     this.tables = new Tables(settings, session, context.log)
     this.rounded = new RoundedColumns(context)
@@ -130,17 +143,32 @@ export class RecordWriter {
     for (const step of steps) {
       const { record, event, left } = step
       try {
-        const table = this.hasEffect(event) ? this.names.of(record, event.source) : null
+        const source = this.isLoneTombstone(step)
+          ? await this.withRetries((database) => this.topics.sourceOf(database, record))
+          : event.source
+        const table = this.hasEffect(event) ? this.names.of(record, source) : null
         if (table === null) routed.push(step)
-        else if (event.operation !== 'truncate') {
-          routed.push({ record, event, left, table, layout: this.layouts.of(record, event) })
-          this.names.addTopic(table, record.source.topic)
-        } else routed.push({ ...step, table: await this.tableToTruncate(table, record.source), layout: null })
+        else {
+          const layout = event.operation === 'truncate' ? null : this.layouts.of(record, event)
+          if (!this.topics.has(table, record))
+            await this.withRetries((database) => this.topics.add(database, table, { record, source }))
+          if (layout === null) await this.checkTruncation(table, record.source)
+          routed.push({ record, event, left, table, layout })
+        }
       } catch (error) {
         await this.rejectOrThrow(step, error)
       }
     }
     return routed
+  }
+
+  /** Whether a tombstone lacks the delete event that would name its table. */
+  private isLoneTombstone({ record, event }: ParsedRecord): boolean {
+    const { deletes, tableFormat } = this.settings
+    if (event.operation !== 'delete' || !deletes || !tableFormat.includes('${source.')) return false
+    if (isTombstone(record) && this.deleted.get(record.source) !== record.offset - 1) return true
+    this.deleted.set(record.source, record.offset)
+    return false
   }
 
   private hasEffect({ operation, before, hasOldRow }: ChangeEvent): boolean {
@@ -157,17 +185,15 @@ export class RecordWriter {
     return operation === 'write' || (operation === 'delete' && deletes) || (operation === 'truncate' && truncates)
   }
 
-  private async tableToTruncate(table: TableName, { topic }: TopicPartition): Promise<TableName> {
+  private async checkTruncation(table: TableName, { topic }: TopicPartition): Promise<void> {
     const { partitions } = await this.context.topic(topic)
     if (partitions > 1)
       throw new RefusedError(
         `The table ${plainName(table)} cannot be truncated, because the topic ${topic} has ${partitions} partitions: which rows of the others came before the truncation is unknown. Use a topic with one partition, or set truncate.enabled=false and remove the former rows yourself.`,
       )
-    const other = this.names.otherTopic(table, topic)
-    if (other === undefined || this.settings.truncatesShared) return table
-    throw new RefusedError(
-      `A truncate event in ${topic} would delete the rows that ${other} has in the table ${plainName(table)}. Give each topic its own table, or set truncate.shared.tables=true.`,
-    )
+    if (this.settings.truncatesShared) return
+    const other = await this.withRetries((database) => this.topics.otherTopic(database, table, topic))
+    if (other !== null) throw new RefusedError(sharedTableProblem(table, topic, other))
   }
 
   private async attempt(database: Database, batch: Batch): Promise<void> {
@@ -222,8 +248,18 @@ export class RecordWriter {
       reject: (change, error) => this.reject(change, error),
     })
     await (batch.isSuspect ? writer.isolateRejected(changes) : writer.write(changes))
+    await this.checkTruncated(database, changes)
     await this.checkOwnership()
     return { notes, duplicates: batch.steps.length - fresh.length + writer.duplicates }
+  }
+
+  /** Another task may have begun to write its topic to a table between `checkTruncation` and the truncation. */
+  private async checkTruncated(database: Database, changes: readonly Change[]): Promise<void> {
+    for (const { operation, table, record } of changes) {
+      if (operation !== 'truncate' || this.settings.truncatesShared) continue
+      const other = await this.topics.foreignTopic(database, table, record.source.topic)
+      if (other !== null) throw new SetupError(sharedTableProblem(table, record.source.topic, other))
+    }
   }
 
   private reportDuplicates(records: number): void {
@@ -263,9 +299,9 @@ export class RecordWriter {
       columnName: (field) => this.tables.columnName(field),
       orderProblem: async ({ source: { topic } }) => {
         const { partitions } = await this.context.topic(topic).catch(topicNotDescribed)
-        const other = this.names.otherTopic(table, topic)
         if (partitions > 1) return `the topic ${topic} has ${partitions} partitions`
-        return other === undefined ? null : `it also has the rows of ${other}`
+        const other = await this.topics.otherTopic(database, table, topic)
+        return other && `it also has the rows of ${other}`
       },
       change(what, run) {
         const name = `${what} of ${plainName(table)}`
@@ -319,15 +355,16 @@ export class RecordWriter {
     })
   }
 
-  private async withRetries(step: (database: Database) => Promise<void>): Promise<void> {
+  private async withRetries<T>(step: (database: Database) => Promise<T>): Promise<T> {
     const { signal } = this.context
     let hasFailed = false
     const failed = (error: Error, backoffMs: number): void => {
       hasFailed = true
       this.context.status(`waiting ${Math.ceil(backoffMs / 1000)} s for the database: ${error.message}`)
     }
-    await this.session.withRetries(step, { ...this.settings.retries, signal, failed })
+    const result = await this.session.withRetries(step, { ...this.settings.retries, signal, failed })
     if (hasFailed) this.context.status('storing records again')
+    return result
   }
 
   /** Reports the record as rejected if the error is the record's fault. Any other error is thrown. */
@@ -345,6 +382,10 @@ export class RecordWriter {
     })
     this.rejected.add(record)
   }
+}
+
+function sharedTableProblem(table: TableName, topic: string, other: string): string {
+  return `A truncate event in ${topic} would delete the rows that ${other} has in the table ${plainName(table)}. Give each topic its own table, or set truncate.shared.tables=true.`
 }
 
 function topicNotDescribed(cause: unknown): never {

@@ -2,9 +2,9 @@
 //
 // For a new key, the source deletes all former keys and writes all rows again, in either order. Until then the copy has
 // rows under both keys, and a redelivered record can bring back either at any time. Neither key can be unique, so each
-// gets an ordinary index. Each row names the index of the key that last wrote it, and only that key deletes it.
+// gets an ordinary index. Each row names the key that last wrote it, and only that key deletes it.
 //
-// A renamed key column is renamed in the copy, which keeps its primary key and needs no repair.
+// A renamed key column is renamed in the copy, which keeps its primary key. Its former name counts as a former key.
 import { crc32 } from 'node:zlib'
 import { type Logger, type SinkRecord, STRING } from '@millrace/connect'
 import {
@@ -26,7 +26,7 @@ export interface KeyBinding {
   /** The columns of the key fields that have another name in the table. */
   readonly renamed: ReadonlyMap<LayoutField, Column>
   readonly isUnique: boolean
-  /** The field that names the key's index in each row, if the table has its column. */
+  /** The field that a write sets to the name of its key, and that a delete must match. */
   readonly marker: LayoutField | null
 }
 
@@ -99,12 +99,15 @@ export class SourceKeys {
     const index =
       this.copy.indexes.find((candidate) => candidate.kind !== 'plain' && isKey(candidate)) ??
       (layout.isDeletion ? this.own : this.keys).find(isKey)
-    return index === undefined ? null : this.binding(index, SAME_NAMES)
+    return index === undefined ? null : this.binding(layout, index, SAME_NAMES)
   }
 
-  private binding({ name, kind }: Index, renamed: KeyBinding['renamed']): KeyBinding {
+  private binding(layout: Layout, { kind }: Index, renamed: KeyBinding['renamed']): KeyBinding {
+    const name = keyName(keyFields(layout).map((field) => field.name))
     const marker = { name: MARKER, schema: STRING, of: () => name }
-    return { renamed, isUnique: kind !== 'plain', marker: this.columnOf(marker) === null ? null : marker }
+    const isUnique = kind !== 'plain'
+    const deletesAnyRow = layout.isDeletion && isUnique && renamed.size === 0
+    return { renamed, isUnique, marker: deletesAnyRow || this.columnOf(marker) === null ? null : marker }
   }
 
   private async follow(layout: Layout, record: SinkRecord, steps: readonly KeyedStep[]): Promise<KeyBinding | null> {
@@ -115,8 +118,8 @@ export class SourceKeys {
     if (index === undefined) return this.replaceKey(layout)
     const renamed = this.renamedColumns(layout, index)
     const last = steps.findLast((step) => step.layout?.isDeletion === false && this.mayUse(step.layout, renamed))
-    if (last?.layout === layout) throw this.rename(renamed)
-    return this.binding(index, renamed)
+    if (last?.layout === layout) throw this.rename(index, renamed)
+    return this.binding(layout, index, renamed)
   }
 
   /** Whether the key of a layout has one of these columns, under any name. The last such layout names them. */
@@ -150,11 +153,12 @@ export class SourceKeys {
     return kind === column.kind || SIMILAR_KINDS.has(`${kind} ${column.kind}`)
   }
 
-  private rename(renamed: KeyBinding['renamed']): Error {
+  private rename(index: Index, renamed: KeyBinding['renamed']): Error {
     const { database, log, columnName, change } = this.deps
     const { table } = this.copy
     const names = Array.from(renamed, ([field, column]) => [column.name, columnName(field)] as const)
     return change(`rename ${names.join()}`, async () => {
+      await this.markRows(index)
       for (const [from, to] of names) await database.renameColumn(table, from, to)
       log.info({ table: plainName(table), names }, 'key columns renamed')
     })
@@ -177,21 +181,21 @@ export class SourceKeys {
       columns: own,
     }))
     throw change(`key ${key.map(({ name }) => name).join()}`, async () => {
-      const current = primary === null ? this.own[0] : indexes[0]
-      if (current !== undefined) await this.markRows(current.name)
+      if (this.keys[0] !== undefined) await this.markRows(this.keys[0])
       await database.replaceKey(table, { primary, indexes })
       log.info({ table: plainName(table), key: key.map(({ name }) => name) }, 'key replaced by an index')
     })
   }
 
-  /** Notes the index of the current key in the rows. Under a primary key, all rows have that key. */
-  private async markRows(index: string): Promise<void> {
+  /** Notes the current key in the rows that have no marker yet. */
+  private async markRows(index: Index): Promise<void> {
     const { database } = this.deps
+    const { columns } = this.copy
     const [table, column] = [tableSql(database, this.copy.table), database.quote(MARKER)]
-    if (findColumn(this.copy.columns, MARKER) === null)
+    if (findColumn(columns, MARKER) === null)
       await database.execute(`ALTER TABLE ${table} ADD COLUMN ${column} ${database.typeFor(STRING, true)}`)
-    const unmarked = this.primary === undefined ? ` WHERE ${column} IS NULL` : ''
-    await database.execute(`UPDATE ${table} SET ${column} = '${index.replaceAll("'", "''")}'${unmarked}`)
+    const name = keyName(index.columns.filter((own) => !isVersionTime(findColumn(columns, own))))
+    await database.execute(`UPDATE ${table} SET ${column} = '${name}' WHERE ${column} IS NULL`)
   }
 
   /** Rows that were written without a key get no delete events, so the new key must already identify them. */
@@ -226,6 +230,11 @@ const SIMILAR_KINDS: ReadonlySet<string> = new Set([
 
 function keyFields({ fields, keyLength }: Layout): readonly LayoutField[] {
   return fields.slice(0, keyLength)
+}
+
+function keyName(columns: readonly string[]): string {
+  const names = columns.map((name) => name.toLowerCase()).toSorted()
+  return `key ${crc32(JSON.stringify(names))}`
 }
 
 function isVersionTime(column: Column | null): boolean {

@@ -1,5 +1,5 @@
 import { getOrInsert } from '@millrace/base'
-import { isTombstone, type Properties, type SinkRecord } from '@millrace/connect'
+import { isTombstone, type SinkRecord } from '@millrace/connect'
 import { RefusedError, SetupError, type TableName } from '../database/database.ts'
 import { plainName, splitName, toTableName } from '../database/table-name.ts'
 import type { Fields } from './change-event.ts'
@@ -14,23 +14,9 @@ export class TableNames {
   private readonly known = new Map<string, TableName>()
   /** The name from which each table's name was derived, before its case, dots and length were adjusted. */
   private readonly origins = new Map<string, string>()
-  /** The topics whose records this task has routed to each table. */
-  private readonly topics = new Map<TableName, Set<string>>()
-  /** The topics that the connector lists, if they all go to one table. */
-  private readonly merged: readonly string[]
 
-  constructor(settings: SinkSettings, { topics = '' }: Properties = {}) {
+  constructor(settings: SinkSettings) {
     this.settings = settings
-    this.merged = settings.tableFormat.includes('${') ? [] : (topics.match(/[^\s,]+/g) ?? [])
-  }
-
-  addTopic(table: TableName, topic: string): void {
-    getOrInsert(this.topics, table, () => new Set()).add(topic)
-  }
-
-  /** Returns another topic that is known to write to the table. */
-  otherTopic(table: TableName, topic: string): string | undefined {
-    return [...this.merged, ...(this.topics.get(table) ?? [])].find((name) => name !== topic)
   }
 
   /**

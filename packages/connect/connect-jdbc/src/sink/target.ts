@@ -1,10 +1,10 @@
-import { lossReporter, type Properties, type SinkRecord } from '@millrace/connect'
+import { isNewKeyHalf, lossReporter, type Properties, type SinkRecord } from '@millrace/connect'
 import { type Column, RefusedError, type SqlValue, type TableName } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import { isRepaired } from './change-event.ts'
 import { type Change, NO_ROW } from './change-writer.ts'
 import { type RangeCheck, createRangeCheck, type Overflow } from './range-check.ts'
-import { type ParsedRecord, isNewKeyHalf } from './key-changes.ts'
+import type { ParsedRecord } from './key-changes.ts'
 import type { Layout, LayoutField } from './layout.ts'
 import type { RoundedColumns } from './rounded-columns.ts'
 import type { SinkSettings } from './sink-config.ts'
@@ -99,6 +99,7 @@ export class Target {
       oldKeys: formers,
       hasMoved,
       mayBeDuplicate: step.mayBeDuplicate === true,
+      replacesRows: hasPlainIndex && event.source !== null && !event.isFromLog,
     }
   }
 
@@ -115,9 +116,7 @@ export class Target {
         `${lack} Add it, set auto.evolve=true, or choose the fields to store with fields.whitelist.`,
       )
     }
-    // A write sets the marker, and a delete by a key that is not unique must match it.
-    const marker = layout.isDeletion && key?.isUnique === true ? null : (key?.marker ?? null)
-    const all = marker === null ? layout.fields : [...layout.fields, marker]
+    const all = key?.marker ? [...layout.fields, key.marker] : layout.fields
     const keyLength = layout.isDeletion ? all.length : layout.keyLength
     const fields = all.flatMap((field, at): BoundField | [] => {
       const column = columnOf(field) as Column

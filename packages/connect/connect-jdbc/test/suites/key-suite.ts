@@ -21,11 +21,15 @@ function eventsOf(topic: string) {
     headers: [WRITER],
     timestamp: 1,
   })
-  return {
-    write(key: Row, others: Row = {}): RecordToPut {
+  const eventOf =
+    (op: string) =>
+    (key: Row, others: Row = {}) => {
       const after = { ...key, ...others }
-      return record(key, change(envelope(schemaOf(after, 'Value')), 'c', { after }))
-    },
+      return record(key, change(envelope(schemaOf(after, 'Value')), op, { after }))
+    }
+  return {
+    write: eventOf('c'),
+    read: eventOf('r'),
     remove: (key: Row): RecordToPut => record(key, { schema: null, value: null }),
   }
 }
@@ -93,16 +97,36 @@ export function describeKeys(open: () => Promise<TestDatabase>): void {
       expect(await copies(records, 'id, name')).toEqual(['2,back'])
     })
 
-    it('follows renamed key columns without a repair', async () => {
+    it('follows key columns that are renamed twice', async () => {
       const { write, remove } = eventsOf(`renamed_${size}`)
       const records = [
         ...[1, 2, 3, 4].map((id) => write({ shop: 'a', id }, { name: 'old' })),
         remove({ shop: 'a', code: 1 }),
         write({ shop: 'a', code: 2 }, { name: 'new' }),
         write({ site: 'a', place: 3 }, { name: 'last' }),
+        remove({ shop: 'a', id: 1 }),
       ]
-      expect(await copies(records, '*')).toEqual(['a,2,new; a,3,last; a,4,old'])
-      expect(await select('site, place', `renamed_${size}`)).toHaveLength(3)
+      expect(await copies(records, 'site, place, name')).toEqual(['a,2,new; a,3,last; a,4,old'])
+    })
+
+    it('keeps the rows that were written under a renamed key before the former keys are deleted', async () => {
+      const { write, remove } = eventsOf(`renamed_early_${size}`)
+      const records = [
+        ...[1, 2, 3].map((id) => write({ id }, { name: 'old' })),
+        ...[1, 2].map((code) => write({ code }, { name: 'new' })),
+        ...[1, 2, 3].map((id) => remove({ id })),
+      ]
+      expect(await copies(records, 'code, name')).toEqual(['1,new; 2,new'])
+    })
+
+    it('has one row for a new key that several former rows had', async () => {
+      const { write, read, remove } = eventsOf(`merged_${size}`)
+      const records = [
+        ...[1, 2].map((id) => write({ id }, { email: 'a@' })),
+        read({ email: 'a@' }, { id: 1 }),
+        ...[1, 2].map((id) => remove({ id })),
+      ]
+      expect(await copies(records, 'id, email')).toEqual(['1,a@'])
     })
 
     it('follows a key that is replaced by a column of another type, which is then renamed', async () => {
@@ -145,6 +169,12 @@ export function describeKeys(open: () => Promise<TestDatabase>): void {
       await put([write({ id: 1 })])
       await expect(put([{ ...write({ id: 1, shop: 'a' }), headers: [] }])).rejects.toThrow(/unique/i)
       await expect(database.query('INSERT INTO unrepaired (id) VALUES (1)')).rejects.toThrow(/unique|duplicate/i)
+    })
+
+    it('if an earlier task has written another topic to the table', async () => {
+      const settings = { 'table.name.format': 'shared_key' }
+      await put([eventsOf('key_east').write({ id: 1 })], { settings })
+      await expect(put([eventsOf('key_west').write({ code: 'a' })], { settings })).rejects.toThrow(/rows of key_east/)
     })
 
     it('if the database generates it', async () => {

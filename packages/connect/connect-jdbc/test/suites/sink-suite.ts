@@ -300,6 +300,9 @@ export function describeSink(open: () => Promise<TestDatabase>): void {
         // A deletion is followed by a tombstone.
         keyed(topic, 3, change(schema, 'd', { before: { id: 3, doc: 'doc 3', state: 'new' } })),
         keyed(topic, 3),
+        // Compaction has removed the delete event before this tombstone.
+        keyed(topic, 6, change(schema, 'c', after(6, 'doc 6', 'new'))),
+        keyed(topic, 6),
         // The key has changed from 4 to 5.
         keyed(
           topic,

@@ -357,7 +357,8 @@ export class ChangeReader {
     if (commitInfo === null) return
     const { path, events, rows, deferrableKey } = table
     const { operation, before, after, oldKey = null, incompleteKey: key } = change
-    const source = this.info.at(commitInfo, { path, committed: position.committed, lsn, snapshot: 'false' })
+    const row = events.keyColumns.length === 0 ? this.cursor.changeCount(lsn) - 1 : 0
+    const source = this.info.at(commitInfo, { path, committed: position.committed, lsn, row, snapshot: 'false' })
     this.add(lsn, (offsets) => {
       const whole = { operation, before, after, oldKey, source, ...offsets }
       const records = deferrableKey === null ? events.records(whole) : this.tables.deferred.records(table, whole)

@@ -93,7 +93,8 @@ export class LogCursor {
     this.offset = toOffset(this.position)
   }
 
-  private changeCount(lsn: number): number {
+  /** The number of changes at this LSN, including the next one. */
+  changeCount(lsn: number): number {
     return lsn === this.lastLsn ? this.countAtLsn + 1 : 1
   }
 }

@@ -34,6 +34,11 @@ interface RowOrigin {
   readonly committed: number | null
   readonly lsn: number
   /**
+   * Is added to the LSN in `sequence`. The rows of a `COPY` share an LSN, and without a key, a sink could not tell them
+   * from duplicates. Their WAL record has more bytes than rows, so the sum stays below the next LSN.
+   */
+  readonly row?: number
+  /**
    * The value of `source.snapshot`: `false` for a streamed change, or a marker such as `first`, `true` or `last` for a
    * snapshot row.
    */
@@ -50,7 +55,7 @@ export class SourceInfo {
     this.db = db
   }
 
-  at(commitInfo: CommitInfo, { path, committed, lsn, snapshot }: RowOrigin): Row {
+  at(commitInfo: CommitInfo, { path, committed, lsn, row = 0, snapshot }: RowOrigin): Row {
     return {
       version: VERSION,
       connector: 'postgresql',
@@ -58,7 +63,7 @@ export class SourceInfo {
       ts_ms: Math.floor(commitInfo.timeMicros / 1000),
       snapshot,
       db: this.db,
-      sequence: committed === null ? `[null,"${lsn}"]` : `["${committed}","${lsn}"]`,
+      sequence: committed === null ? `[null,"${lsn + row}"]` : `["${committed}","${lsn + row}"]`,
       ts_us: commitInfo.timeMicros,
       ts_ns: commitInfo.timeNanos,
       schema: path[0],

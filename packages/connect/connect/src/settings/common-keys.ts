@@ -82,14 +82,6 @@ export const COMMON_KEYS = {
     displayName: 'Reload Action',
     doc: 'It has no effect: the values of config providers are read when a task starts.',
   },
-  'strict.guards.enable': {
-    type: 'BOOLEAN',
-    default: true,
-    importance: 'LOW',
-    group: 'Common',
-    displayName: 'Strict guards',
-    doc: 'It has no effect: a connector always refuses what can lose data.',
-  },
   'inexact.columns': {
     type: 'LIST',
     default: [],

@@ -173,11 +173,6 @@ export const WORKER_CONFIG = {
     oneOf: ['disabled', 'preparing', 'enabled'],
     doc: 'Write the records of source connectors, with their offsets, in transactions where the connector supports it.',
   },
-  'strict.guards.enable': {
-    type: 'BOOLEAN',
-    default: true,
-    doc: 'It has no effect: connectors always refuse what can lose data.',
-  },
   'topic.creation.enable': {
     type: 'BOOLEAN',
     default: true,

@@ -1,4 +1,5 @@
 import type { ConfigKeys, ConfigOf } from '../config.ts'
+import { DataError } from '../converters/data-error.ts'
 import { type Data, type Header, isNull, isTombstone } from '../record.ts'
 import { type Field, fieldSchema, OPTIONAL_STRING, type Schema, STRING } from '../schema.ts'
 import {
@@ -65,6 +66,9 @@ const MODES: Readonly<Record<NonNullable<Config[typeof MODE]>, DeleteHandling>> 
   'delete-to-tombstone': { keepsTombstones: false, ofDeletion: 'tombstone' },
 }
 
+/** The same as `tombstone`, but no setting accepts that an event is lost. */
+const BY_DEFAULT: DeleteHandling = { ...MODES.tombstone }
+
 /** A part of the change event that is added to the row. */
 interface Addition {
   /** The field's path in the change event, such as `op` or `source.lsn`. */
@@ -96,6 +100,7 @@ export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
       if (schema === null || !isEnvelope(schema)) return record
       const event = value as Fields
       const isDeletion = event['op'] === 'd'
+      if (deletions === BY_DEFAULT) checkFlattening(record, event['op'])
       // Drop truncate events, which have no row.
       if (event['op'] === 't') return null
       if (isDeletion && deletions.ofDeletion === 'drop') return null
@@ -121,9 +126,19 @@ export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
 
 function deleteHandling(config: Config): DeleteHandling {
   const { 'delete.handling.mode': mode, 'drop.tombstones': isDropped } = config
-  if (config[MODE] !== null || (mode === null && isDropped === null)) return MODES[config[MODE] ?? 'tombstone']
+  if (config[MODE] !== null) return MODES[config[MODE]]
+  if (mode === null && isDropped === null) return BY_DEFAULT
   const ofDeletion = ({ drop: 'drop', rewrite: 'rewrite', none: 'tombstone' } as const)[mode ?? 'drop']
   return { keepsTombstones: isDropped === false, ofDeletion }
+}
+
+/** Throws if no flattened record can tell a sink which rows the event removes. */
+function checkFlattening({ topic, key }: ConnectRecord, operation: unknown): void {
+  if (operation !== 't' && !(isNull(key) && (operation === 'u' || operation === 'd'))) return
+  const event = operation === 't' ? 'a truncate event' : 'an update or delete without a key'
+  throw new DataError(
+    `ExtractNewRecordState cannot flatten ${event} in ${topic}: sinks would keep the former rows. Bypass it for this topic with a predicate, or give the table a key. To append updates and drop the other events, set ${MODE}=tombstone.`,
+  )
 }
 
 /** Drops the columns that the header `drop.fields.header.name` lists. */

@@ -15,8 +15,8 @@ export interface PausedSinkDeps {
 }
 
 /**
- * Keeps a paused or stopped sink's offsets from expiring, until the signal is aborted. Does nothing for a source, and
- * never rejects.
+ * Keeps the offsets of a paused, stopped or failing sink from expiring, until the signal is aborted. Does nothing for a
+ * source, and never rejects.
  *
  * A paused sink leaves its consumer group, so that operators can reset its offsets. Apache Kafka expires offsets once
  * the group has been empty for the retention time, even if they were committed again since. So this function

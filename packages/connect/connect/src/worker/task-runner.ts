@@ -59,6 +59,8 @@ export class TaskRunner {
   private current: AbortController | null = null
   /** Resolves when the last run has fully stopped. */
   private ended: Promise<void> = Promise.resolve()
+  /** Set while a task fails, to keep the offsets of a sink that does not get to join its group. */
+  private renewal: AbortController | null = null
   private detail: string | undefined
   private trace: string | undefined
   private state_: RunState = 'UNASSIGNED'
@@ -112,7 +114,13 @@ export class TaskRunner {
     const { current } = this
     this.current = null
     current?.abort()
+    this.endRenewal()
     return this.ended
+  }
+
+  private endRenewal(): void {
+    this.renewal?.abort()
+    this.renewal = null
   }
 
   private begin(stored: Properties, before: Promise<void>): void {
@@ -142,6 +150,8 @@ export class TaskRunner {
       this.deps.log.error({ error, restartInMs: backoffMs }, 'task failed')
       this.trace = formatTrace(error)
       this.detail = `starts again at ${new Date(Date.now() + backoffMs).toISOString()}`
+      if (this.deps.task === 0 && this.renewal === null)
+        void keepSinkOffsets(this.deps, stored, (this.renewal = new AbortController()).signal)
       await this.report('FAILED')
       await pause(backoffMs, { signal })
     }
@@ -162,6 +172,7 @@ export class TaskRunner {
     const running = (): void => {
       if (signal.aborted) return
       this.trace = undefined
+      this.endRenewal()
       void this.report('RUNNING')
     }
     const { connector, task, log, resources, usedTopic, requestTaskConfigs, mayWrite } = this.deps

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { NOTHING } from '../../src/record.ts'
+import { type Data, NOTHING } from '../../src/record.ts'
 import type { Schema } from '../../src/schema.ts'
 import { type Chain, transformChain, transformed } from '../../src/transforms/chain.ts'
 
@@ -18,9 +18,9 @@ function chain(settings: Readonly<Record<string, string>>): Chain {
   })
 }
 
-function flatten(op: string, { transforms }: Chain): unknown {
+function flatten(op: string, { transforms }: Chain, key: Data = { schema: null, value: 1 }): unknown {
   const value = { schema: ENVELOPE, value: { op, before: { note: 'old' }, after: { note: null } } }
-  const result = transformed(transforms, { topic: 't', key: NOTHING, value, headers: [] })
+  const result = transformed(transforms, { topic: 't', key, value, headers: [] })
   return result === null ? 'dropped' : result.value.value
 }
 
@@ -42,4 +42,13 @@ it('replaces a null with its default only on request, and only in the rewrite mo
   expect(flatten('c', chain(replacing))).toEqual({ note: null })
   expect(flatten('c', chain({ [MODE]: 'rewrite' }))).toMatchObject({ note: null })
   expect(flatten('c', chain({ [MODE]: 'rewrite', ...replacing }))).toMatchObject({ note: 'none' })
+})
+
+it.each(['u', 'd', 't'])('refuses the operation %s without a key, unless a mode is set', (op) => {
+  expect(() => flatten(op, chain({}), NOTHING)).toThrow(/cannot flatten .* set delete.tombstone.handling.mode/)
+  expect(flatten(op, chain({ [MODE]: 'drop' }), NOTHING)).toEqual(op === 'u' ? { note: null } : 'dropped')
+})
+
+it.each(['c', 'r'])('flattens the operation %s without a key', (op) => {
+  expect(flatten(op, chain({}), NOTHING)).toEqual({ note: null })
 })
