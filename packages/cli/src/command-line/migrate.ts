@@ -28,6 +28,7 @@ export function addMigrate(program: Command): void {
     .description('cut over: make the copies writable, provided they have caught up (default: all)')
     .option('--source-is-lost', 'promote without contacting the source, and report possible data loss')
     .option('--ignore-acl-errors', 'promote even if ACLs or quotas cannot be copied')
+    .option('--without-fence', 'let the source topics still accept records, which are not copied')
     .option('--accept-differences <topic>', 'do not compare this copy with its source; may be repeated', collect)
     .option('--ignore-group <group>', "do not copy this share group's start offsets; may be repeated", collect)
     .option('--http <host:port,...>', 'HTTP endpoints of the nodes (default: those that the brokers report)')

@@ -32,6 +32,8 @@ interface Found {
   readonly _seq_no?: number
   readonly _primary_term?: number
   readonly error?: unknown
+  /** Describes the error, or that of the whole request. */
+  readonly reason?: string
 }
 
 type Line = readonly [change: Change, text: string]
@@ -40,7 +42,7 @@ const STORED: Outcome = { kind: 'stored' }
 /** Errors caused by a transient state of the index, although their status is 403 or 404. */
 const INDEX_ERRORS = /^(cluster_block|index_not_found|index_closed)/
 /** Errors of a read that last: the user may only write, or an alias has several indices. */
-const UNREADABLE = /security_exception|illegal_argument/
+const UNREADABLE = /security_exception|illegal_argument|^status 4|^no state/
 
 /** Writes changes of different documents with the bulk API. */
 export class BulkWriter {
@@ -62,20 +64,17 @@ export class BulkWriter {
   async readStates(changes: readonly Change[], deletedVersion: (change: Change) => bigint): Promise<readonly Change[]> {
     const reads = changes.filter(({ isConditional }) => isConditional)
     if (reads.length === 0) return changes
-    const docs = reads.map(({ target, id }) => ({ _index: target.name, _id: id, _source: false }))
-    const response = await this.server.request('POST', '/_mget', JSON.stringify({ docs }))
-    const answers = (response.body as { readonly docs?: readonly Found[] }).docs ?? []
-    const states = new Map(reads.map((change, at) => [change, answers[at] ?? {}]))
+    const answers = await this.read(reads.map(({ target, id }) => ({ _index: target.name, _id: id, _source: false })))
+    const states = new Map(reads.map((change, at) => [change, answers[at]]))
     return changes.map((change) => {
       if (change.isConditional !== true) return change
-      const { found, _seq_no: sequence = -1, _primary_term: term = 0, error } = states.get(change) ?? {}
+      const { found, _seq_no: sequence = -1, _primary_term: term = 0, reason = 'no state' } = states.get(change) ?? {}
       if (found === false)
         return { ...change, expected: null, version: { number: deletedVersion(change) + 1n, from: 'server' } }
       if (sequence >= 0) return { ...change, expected: { if_seq_no: sequence, if_primary_term: term } }
-      const reason = failureReason(error === undefined ? response : { ...response, body: { error } })
       const text = `the documents of ${change.target.name} cannot be read: ${reason}`
-      if (response.status >= 500 || (error !== undefined && !UNREADABLE.test(reason))) throw new ClusterBusyError(text)
-      this.context.status(`storing records; warning: a delayed request can overwrite newer fields, because ${text}`)
+      if (!UNREADABLE.test(reason)) throw new ClusterBusyError(text)
+      this.context.warn(`a delayed request can overwrite newer fields, because ${text}`)
       return change
     })
   }
@@ -90,13 +89,11 @@ export class BulkWriter {
       .flatMap((change) => (change.origins ?? [change.id]).map((id) => ({ change, id })))
     if (reads.length === 0) return changes
     const docs = reads.map(({ change, id }) => ({ _index: change.target.name, _id: id, _source: change.kept }))
-    const response = await this.server.request('POST', '/_mget', JSON.stringify({ docs }))
-    const found = (response.body as { readonly docs?: readonly Found[] }).docs ?? []
+    const found = await this.read(docs)
     const fields = new Map<Change, Document>()
     for (const [at, { change, id }] of reads.entries()) {
-      const { _source, error } = found[at] ?? { error: response.body }
-      if (error !== undefined) {
-        const reason = failureReason({ ...response, body: { error } })
+      const { _source, reason } = found[at] as Found
+      if (reason !== undefined) {
         const text = `Document ${id} of ${change.target.name} cannot be read: ${reason}`
         throw reason.includes('illegal_argument') ? new Error(text) : new ClusterBusyError(text)
       }
@@ -107,6 +104,13 @@ export class BulkWriter {
       if (own === undefined) return change
       return { ...change, document: { ...change.document, ...own }, kept: change.kept.filter((name) => !(name in own)) }
     })
+  }
+
+  private async read(docs: readonly object[]): Promise<readonly Found[]> {
+    const response = await this.server.request('POST', '/_mget', JSON.stringify({ docs }))
+    const found = (response.body as { readonly docs?: readonly Found[] }).docs
+    if (found === undefined) return docs.map(() => ({ reason: failureReason(response) }))
+    return found.map((one) => (one.error === undefined ? one : { reason: failureReason({ ...response, body: one }) }))
   }
 
   /**

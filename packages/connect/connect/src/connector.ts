@@ -131,7 +131,7 @@ export interface TaskContext<Config> {
    * part of the task's status.
    */
   status(text: string): void
-  /** Logs a warning, and keeps it in the task's status until the task restarts, whatever `status` reports later. */
+  /** Logs a warning once, and keeps it in the task's status until the task restarts, whatever `status` reports. */
   warn(text: string): void
   /** Sets a metric of the task. */
   gauge(name: string, value: number): void

@@ -1,5 +1,5 @@
 // Reads a cluster's ACLs and probes permissions for a migration.
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, toChunks } from '@millrace/base'
 import { type Acl, AuthorizationError, type Client, KafkaError } from '@millrace/client'
 
 /** The number of topics that are looked up concurrently. */
@@ -40,7 +40,6 @@ export async function deniedTopics({ admin }: Client, names: readonly string[]):
       // After any other error, the topic is assumed not to exist, as the listing suggests.
       if (error instanceof AuthorizationError) denied.set(name, error.needing('read').message)
     })
-  for (let from = 0; from < names.length; from += CHUNK_SIZE)
-    await Promise.all(names.slice(from, from + CHUNK_SIZE).map(check))
+  for (const some of toChunks(names, CHUNK_SIZE)) await Promise.all(some.map(check))
   return denied
 }

@@ -1,4 +1,4 @@
-import { BatchError, type Client } from '@millrace/client'
+import { BatchError, type Client, type ConfigEntry } from '@millrace/client'
 
 /** The two clusters of a migration. */
 export interface Clusters {
@@ -16,4 +16,13 @@ export async function outcomes<R>(call: Promise<readonly R[]>): Promise<readonly
     if (error instanceof BatchError) return error.outcomes as readonly (R | Error)[]
     throw error
   })
+}
+
+/** Returns the settings of each topic, or the error that prevents reading them. */
+export function topicSettings(
+  { admin }: Client,
+  names: readonly string[],
+): Promise<readonly (readonly ConfigEntry[] | Error)[]> {
+  const resources = names.map((name) => ({ type: 'topic' as const, name }))
+  return outcomes(admin.configs.describe(resources, { documentation: false }))
 }

@@ -1,4 +1,6 @@
+import { createClient } from '@millrace/client'
 import { expect, test } from 'vitest'
+import { copySettings } from '../src/follow/settings.ts'
 import { cutOver, failBack, listProblems, migrationState, movedTopics, moveProgress } from '../src/index.ts'
 import { ORDERS, replacing, Sites } from './sites.ts'
 
@@ -63,13 +65,54 @@ test('a share group with members at the source blocks the promotion until it has
   expect(await cutOver(source, sites.target, AT_ONCE)).toMatchObject(PROMOTED)
 })
 
-test('the status reports the records of a producer that was idle during the promotion', async () => {
+test('the source rejects the records of a producer that was idle during the promotion, until a rollback', async () => {
+  await using sites = await Sites.create({ 'max.message.bytes': '5000' })
+  const { source, target } = sites
+  await sites.link('copied')
+  await cutOver(source, target, { ...AT_ONCE, isDryRun: true })
+  await sites.write('both', 'a=1')
+  expect(await cutOver(source, target, AT_ONCE)).toMatchObject(PROMOTED)
+  await expect(sites.write('source', 'b=forgotten')).rejects.toThrow(/max.message.bytes|too large/i)
+  expect(await copySettings({ source, target, topics: new Map([['orders', ['orders']]]) })).toEqual([])
+  await sites.write('target', 'b=here')
+  expect(await failBack(sites, await movedTopics(target), { quietMs: 0 })).toMatchObject({ records: 1, problems: [] })
+  expect(await source.admin.topicConfigs('orders')).toContainEqual(
+    expect.objectContaining({ name: 'max.message.bytes', value: '5000' }),
+  )
+})
+
+test('a promotion that fails at the last moment leaves the source open', async () => {
+  await using sites = await Sites.create()
+  await sites.link('copied')
+  const { configs } = sites.source.admin
+  const alter = configs.alter.bind(configs)
+  configs.alter = async (changes, options) => {
+    if (options?.validateOnly === false) await sites.write('source', 'a=late')
+    return alter(changes, options)
+  }
+  expect((await cutOver(sites.source, sites.target, AT_ONCE)).problems).toEqual([
+    expect.stringContaining('still writes'),
+  ])
+  await sites.write('source', 'b=accepted')
+})
+
+test('a user who may not fence the source promotes only on request', async () => {
+  await using sites = await Sites.create()
+  await sites.link('copied')
+  await using mover = createClient((await sites.theirs.addApplication({ kind: 'migration', topics: ['*'] })).connection)
+  expect((await cutOver(mover, sites.target, AT_ONCE)).problems).toEqual([
+    expect.stringMatching(/alter-configs.*--without-fence$/s),
+  ])
+  expect(await cutOver(mover, sites.target, { ...AT_ONCE, fencesSource: false })).toMatchObject(PROMOTED)
+})
+
+test('the status reports the records that a source without a fence has received', async () => {
   await using sites = await Sites.create()
   const { source, target } = sites
   const problems = async () => listProblems(migrationState(await moveProgress(source, target), []))
   await sites.write('both', 'a=1')
   await sites.link('copied')
-  await cutOver(source, target, AT_ONCE)
+  await cutOver(source, target, { ...AT_ONCE, fencesSource: false })
   await sites.write('target', 'b=here', 'c=here')
   expect(await problems()).toEqual([])
   await sites.write('source', 'b=forgotten')

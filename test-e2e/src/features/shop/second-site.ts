@@ -25,6 +25,9 @@ export async function openSecondSite(deployment: Deployment): Promise<ShopSite> 
   const password = crypto.randomUUID()
   await site.client.admin.scram.set([{ user: 'migration', mechanism: 'SCRAM-SHA-512', password }])
   await site.client.admin.acls.create(aclsFor({ user: 'migration', kind: 'migration', topics: ['*'] }))
+  await site.client.admin.acls.create([
+    { principal: 'User:migration', resourceType: 'topic', resourceName: '*', operation: 'alter-configs' },
+  ])
   const source = site.file('source.properties')
   writeFileSync(source, clientProperties(site.file(ADMIN_CONFIG), registryUrl, { user: 'migration', password }))
   const second = await deployment.addSite([`migration.source.config=${source}`])

@@ -33,6 +33,7 @@ interface PromoteOptions extends MigrateOptions, ConfirmOptions {
   readonly ignoreAclErrors?: boolean
   readonly acceptDifferences?: readonly string[]
   readonly ignoreGroup?: readonly string[]
+  readonly withoutFence?: boolean
   readonly sourceIsLost?: boolean
 }
 
@@ -115,6 +116,7 @@ export async function promoteTopics(names: readonly string[], options: PromoteOp
         topics: topics.map(({ name }) => name),
         isDryRun,
         ignoresAclErrors: options.ignoreAclErrors === true,
+        fencesSource: options.withoutFence !== true,
         acceptedTopics: options.acceptDifferences ?? [],
         ignoredGroups: options.ignoreGroup ?? [],
         onRecords,

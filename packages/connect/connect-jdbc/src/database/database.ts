@@ -245,6 +245,11 @@ export function isTable(selection: Selection): selection is TableName {
   return 'name' in selection
 }
 
+/** Whether an index consists of exactly these columns, in any order. */
+export function hasColumns({ columns }: Index, key: readonly (Column | null)[]): boolean {
+  return columns.length === key.length && key.every((column) => column !== null && columns.includes(column.name))
+}
+
 /** Rethrows a driver error without its statement and rejected row, so that row data does not leak into logs. */
 export function withoutRows(error: unknown): never {
   for (const name of ['sql', 'detail', 'where']) delete (error as Record<string, unknown>)[name]

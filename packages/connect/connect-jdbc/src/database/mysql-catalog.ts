@@ -59,30 +59,20 @@ export function connectionsElsewhereSql(table: TableName, columns: readonly stri
     GROUP BY processlist_id HAVING NOT MAX(${isWriter})`
 }
 
-/** Combines the results of `SHOW CREATE TABLE` and `dependenciesSql`. */
-export function toConstraints(definition: string, dependencies: readonly (readonly (Buffer | null)[])[]): Constraints {
+/** Combines the results of `SHOW CREATE TABLE` and `dependenciesSql` with the table's indexes. */
+export function toConstraints(definition: string, dependencies: Rows, indexes: readonly Index[]): Constraints {
+  const isTable = definition.startsWith('CREATE TABLE')
+  const key = indexes.find(({ kind }) => kind === 'primary')?.columns ?? []
+  const isGenerated = key.some((name) => /\b(DEFAULT|AUTO_INCREMENT)\b/.test(columnDefinition(definition, name)))
   const references = dependencies
     .filter(([child]) => child !== null)
     .map(([child, parent, column]) => ({ child: String(child), parent: String(parent), parentColumn: String(column) }))
   return {
-    hasUnknownEffects: !definition.startsWith('CREATE TABLE') || references.length < dependencies.length,
-    hasSecondUniqueIndex: (definition.match(/^\s*(?:PRIMARY|UNIQUE) KEY/gm) ?? []).length > 1,
+    hasUnknownEffects: !isTable || references.length < dependencies.length,
+    hasSecondUniqueIndex: indexes.filter(({ kind }) => kind !== 'plain').length > 1,
     references,
-    indexes: definition.startsWith('CREATE TABLE') ? parseIndexes(definition) : null,
+    indexes: isTable && !isGenerated ? indexes : null,
   }
-}
-
-const NAME = /`(?:[^`]|``)+`/g
-const INDEX = /^ +(PRIMARY |UNIQUE |)KEY (?:`((?:[^`]|``)+)` )?\((.*)\)/gm
-
-function parseIndexes(definition: string): Constraints['indexes'] {
-  const indexes = Array.from(definition.matchAll(INDEX), ([, kind, name = 'PRIMARY', parts = '']): Index => ({
-    name,
-    kind: kind === '' ? 'plain' : kind === 'UNIQUE ' ? 'unique' : 'primary',
-    columns: (parts.match(NAME) ?? []).map((quoted) => quoted.slice(1, -1).replaceAll('``', '`')),
-  }))
-  const key = indexes.find(({ kind }) => kind === 'primary')?.columns ?? []
-  return key.some((name) => /\b(DEFAULT|AUTO_INCREMENT)\b/.test(columnDefinition(definition, name))) ? null : indexes
 }
 
 /** Returns what follows a column's name in the output of `SHOW CREATE TABLE`. */

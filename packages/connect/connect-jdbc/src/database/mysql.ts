@@ -10,6 +10,8 @@ import {
   type Driver,
   explainValueError,
   fromSql,
+  hasColumns,
+  type Index,
   isTable,
   type KeyReplacement,
   type Read,
@@ -70,8 +72,8 @@ class MysqlDatabase implements Database {
   private readonly connection: mysql.Connection
   private readonly promised: ReturnType<mysql.Connection['promise']>
   private readonly capabilities: Capabilities
-  /** The table keys that this transaction has already confirmed to have a unique index. */
-  private readonly checkedKeys = new Set<string>()
+  /** The indexes that this transaction has read, by table. */
+  private readonly indexes = new Map<string, readonly Index[]>()
   /** The result of the last `target` call for each table: the columns, and which of them an insert requires. */
   private readonly targets = new Map<
     string,
@@ -123,7 +125,7 @@ class MysqlDatabase implements Database {
   }
 
   async execute(sql: string): Promise<void> {
-    if (sql === this.begin) this.checkedKeys.clear()
+    if (sql === this.begin) this.indexes.clear()
     await this.promised.query(sql)
   }
 
@@ -160,7 +162,8 @@ class MysqlDatabase implements Database {
       if (errorNumber(error) !== TABLE_ACCESS_DENIED) throw error
       return ''
     })
-    return toConstraints(definition, await queryRows(this.connection, dependenciesSql(table)))
+    const indexes = definition.startsWith('CREATE TABLE') ? await this.readIndexes(table) : []
+    return toConstraints(definition, await queryRows(this.connection, dependenciesSql(table)), indexes)
   }
 
   identity(table: TableName): Promise<string | null> {
@@ -355,37 +358,32 @@ class MysqlDatabase implements Database {
   /** Throws if the key has no unique index. Without one, every upsert would insert a new row instead of updating. */
   private async checkKey({ table, columns, keyLength }: Write): Promise<void> {
     const key = columns.slice(0, keyLength)
-    const names = key.map(({ name }) => name).join()
-    const name = tableSql(this, table)
-    if (this.checkedKeys.has(`${name} ${names}`)) return
     if ((await this.findUniqueIndexes(table, key)).length === 0)
       throw new SetupError(
-        `The table ${name} has no primary key or unique index of the columns ${names}, which insert.mode=upsert needs.`,
+        `The table ${tableSql(this, table)} has no primary key or unique index of the columns ${key.map(({ name }) => name).join()}, which insert.mode=upsert needs.`,
       )
-    this.checkedKeys.add(`${name} ${names}`)
   }
 
-  /**
-   * Returns the unique indexes on the key columns. Ignores the time column that MariaDB adds to each index of a
-   * system-versioned table.
-   */
   private async findUniqueIndexes(table: TableName, key: readonly Column[]): Promise<readonly string[]> {
-    const rows = await this.show(`SHOW INDEX FROM ${tableSql(this, table)} WHERE Non_unique = 0`)
-    const versioned = new Set(
-      this.targets
-        .get(tableSql(this, table))
-        ?.columns.flatMap(({ name, isComputed, kind }) => (isComputed && kind === 'instant' ? name : [])),
+    const indexes = this.indexes.get(tableSql(this, table)) ?? (await this.readIndexes(table))
+    return indexes.filter((index) => index.kind !== 'plain' && hasColumns(index, key)).map(({ name }) => name)
+  }
+
+  /** Omits the time column that MariaDB adds to each index of a system-versioned table. */
+  private async readIndexes(table: TableName): Promise<readonly Index[]> {
+    const rows = await this.show(`SHOW INDEX FROM ${tableSql(this, table)}`)
+    const { columns: all = [] } = this.targets.get(tableSql(this, table)) ?? {}
+    const versioned = all.flatMap(({ name, isComputed, kind }) => (isComputed && kind === 'instant' ? name : []))
+    const indexes = Array.from(
+      Map.groupBy(rows, (row) => row['Key_name'] ?? ''),
+      ([name, parts]): Index => ({
+        name,
+        kind: name === 'PRIMARY' ? 'primary' : parts[0]?.['Non_unique'] === '0' ? 'unique' : 'plain',
+        columns: parts.map((part) => part['Column_name'] ?? '').filter((column) => !versioned.includes(column)),
+      }),
     )
-    const listed = (names: readonly string[]): string =>
-      names
-        .map((name) => name.toLowerCase())
-        .toSorted()
-        .join('\0')
-    const wanted = listed(key.map(({ name }) => name))
-    return Array.from(Map.groupBy(rows, ({ Key_name: name }) => name ?? '')).flatMap(([name, parts]) => {
-      const columns = parts.map(({ Column_name: column }) => column ?? '').filter((column) => !versioned.has(column))
-      return listed(columns) === wanted ? name : []
-    })
+    this.indexes.set(tableSql(this, table), indexes)
+    return indexes
   }
 }
 

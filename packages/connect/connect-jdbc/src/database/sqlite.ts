@@ -169,13 +169,10 @@ class SqliteDatabase implements Database {
 
   /** The columns that a unique index compares ignoring case or trailing spaces. */
   private looseColumns({ schema, name }: TableName): ReadonlySet<unknown> {
-    const of = schema === null ? '' : `${this.quote(schema)}.`
-    const query = (pragma: string): readonly Record<string, unknown>[] =>
-      this.database.prepare(`PRAGMA ${of}${pragma}`).all()
-    const indexes = query(`index_list(${this.quote(name)})`).filter(({ unique }) => Number(unique) === 1)
-    const columns = indexes.flatMap((index) => query(`index_xinfo(${this.quote(String(index['name']))})`))
-    const isLoose = ({ coll, key }: Record<string, unknown>): boolean => Number(key) === 1 && coll !== 'BINARY'
-    return new Set(columns.filter(isLoose).map((column) => column['name']))
+    const sql = `SELECT part.name FROM pragma_index_list(:name, :schema) AS own, pragma_index_xinfo(own.name, :schema) AS part
+      WHERE "unique" AND key AND coll <> 'BINARY'`
+    const rows = this.database.prepare(sql).all({ name, schema: schema ?? 'main' })
+    return new Set(rows.map((row) => row['name']))
   }
 
   async tables(types: readonly string[]): Promise<readonly TableName[]> {

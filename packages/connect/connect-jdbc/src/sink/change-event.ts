@@ -47,10 +47,14 @@ export function recordKind(record: SinkRecord, before: RecordKind): RecordKind {
   const { key, value } = record
   if ((key.value ?? null) === null) return 'other'
   if (key.schema === null && isFields(key.value) && isRepaired(record)) return 'keyed-change'
-  const hasKeyName = /(^|\.)Key$/.test(key.schema?.name ?? '')
-  if (isTombstone(record)) return hasKeyName ? 'keyed-change' : before
-  const isFlattened = hasKeyName && /(^|\.)Value$/.test(value.schema?.name ?? '')
-  return isFlattened || (isFields(value.value) && isEnvelope(value.schema, value.value)) ? 'keyed-change' : 'other'
+  if (isTombstone(record)) return hasEventNames(record, null) ? 'keyed-change' : before
+  const isEvent = hasEventNames(record, value) || (isFields(value.value) && isEnvelope(value.schema, value.value))
+  return isEvent ? 'keyed-change' : 'other'
+}
+
+/** Whether the key and the row, if there is one, have the schema names of a change event. */
+export function hasEventNames({ key }: SinkRecord, row: Pick<Data, 'schema'> | null): boolean {
+  return /(^|\.)Key$/.test(key.schema?.name ?? '') && (row === null || /(^|\.)Value$/.test(row.schema?.name ?? ''))
 }
 
 /** Whether the record's source writes rows again if a schema change has given them other values or keys. */

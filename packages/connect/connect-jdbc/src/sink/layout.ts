@@ -1,7 +1,7 @@
 import { getOrInsert } from '@millrace/base'
 import { type Schema, type SinkRecord, STRING, withAllDigits } from '@millrace/connect'
 import { RefusedError } from '../database/database.ts'
-import type { ChangeEvent, Fields } from './change-event.ts'
+import { type ChangeEvent, type Fields, hasEventNames } from './change-event.ts'
 import type { SinkSettings } from './sink-config.ts'
 
 /** A column that records write to, and how to get its value from a record. */
@@ -71,7 +71,8 @@ export class Layouts {
         )
     const fields = [...key, ...others.map(({ name, schema }) => ({ name, schema, of: fieldGetter(name) }))]
     if (fields.length === 0) throw new RefusedError('The record has no fields that could be stored.')
-    return { fields, keyLength: key.length, isDeletion, isChangeEvent: isChangeEvent(record, event) }
+    const isChangeEvent = event.source !== null || hasEventNames(record, event.row && event)
+    return { fields, keyLength: key.length, isDeletion, isChangeEvent }
   }
 
   private primaryKeyFields(record: SinkRecord, event: ChangeEvent): readonly LayoutField[] {
@@ -82,12 +83,6 @@ export class Layouts {
     const fields = listFields(event.schema, event.row)
     return selectFields(fields, keyFields, 'value').map(({ name, schema }) => ({ name, schema, of: fieldGetter(name) }))
   }
-}
-
-/** Tombstones and flattened events have no envelope, so only the names of their schemas show where they come from. */
-function isChangeEvent({ key }: SinkRecord, { source, row, schema }: ChangeEvent): boolean {
-  if (source !== null) return true
-  return /(^|\.)Key$/.test(key.schema?.name ?? '') && (row === null || /(^|\.)Value$/.test(schema?.name ?? ''))
 }
 
 /** The cache key that stands in for the schema of schemaless JSON. */

@@ -54,6 +54,7 @@ interface Advancing {
 const INT64: Schema = { type: 'int64' }
 const COLUMNS = { connector: STRING, topic: STRING, topic_partition: INT64, committed_offset: INT64, applied: STRING }
 const KEY_LENGTH = 3
+const VERIFY = 'Run millrace connector verify'
 
 /** Reads and writes the checkpoints in the table that `progress.table` names. */
 export class Progress {
@@ -153,10 +154,12 @@ export class Progress {
     })
   }
 
-  /** Runs a query, given its FROM clause. Resolves with null if it finds no row, or the table is missing. */
-  async firstValue(database: Database, sql: (from: string) => string): Promise<string | null> {
+  /** Selects a value from this connector's rows about a topic, or from all rows. Null if there is none. */
+  async select(database: Database, [value, condition]: readonly [string, string], of?: TopicPartition) {
     this.columns ??= await database.target(this.table)
-    return this.columns && database.firstValue(sql(`FROM ${tableSql(database, this.table)}`))
+    if (this.columns === null) return null
+    const from = of ? `${this.rowsSql(database, of)} AND` : `FROM ${tableSql(database, this.table)} WHERE`
+    return database.firstValue(`SELECT ${value} ${from} ${condition} LIMIT 1`)
   }
 
   private upsert(database: Database, rows: Write['rows']): Promise<void> {
@@ -229,10 +232,7 @@ export class Progress {
   private history(database: Database, source: TopicPartition, { recent }: Applied): ChangeHistory {
     return new ChangeHistory(recent, (text, count) => {
       const pages = `BETWEEN ${pageKey(source, count - 1).partition} AND ${pageKey(source, 0).partition}`
-      const from = this.rowsSql(database, source)
-      return database.firstValue(
-        `SELECT applied ${from} AND topic_partition ${pages} AND applied LIKE '%${text}%' LIMIT 1`,
-      )
+      return this.select(database, ['applied', `topic_partition ${pages} AND applied LIKE '%${text}%'`], source)
     })
   }
 
@@ -254,16 +254,11 @@ export class Progress {
       )
     if (mayHaveExpired) {
       this.unproved.add(source)
-      this.context.log.warn({ ...source, offset }, 'skipping changes that are older than the history')
-      this.context.status(
-        `storing records; warning: ${problem}, and is too old to be checked. Such changes are skipped as duplicates. Run millrace connector verify`,
-      )
+      this.context.warn(`${problem}, and is too old to be checked. Such changes are skipped as duplicates. ${VERIFY}`)
       return true
     }
-    if (this.warned.has(source)) return false
+    if (!this.warned.has(source)) this.context.warn(`${problem}, and was applied. ${VERIFY}`)
     this.warned.add(source)
-    this.context.log.warn({ ...source, offset }, 'applying a late change, and those that are repeated after it')
-    this.context.status(`storing records; warning: ${problem}, and was applied. Run millrace connector verify`)
     return false
   }
 
@@ -352,7 +347,7 @@ export class Progress {
   }
 
   /** Returns the FROM and WHERE clauses for this connector's rows about a topic. */
-  rowsSql(database: Database, { topic }: TopicPartition): string {
+  private rowsSql(database: Database, { topic }: TopicPartition): string {
     const isOwn = [this.context.connector, topic].map((value, at) => {
       const column = this.columns?.[at] as Column
       return `${column.name} = ${database.defaultSql(value, column)}`

@@ -16,12 +16,11 @@ import {
 } from '../database/database.ts'
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
-import { type ChangeEvent, changeEvent } from './change-event.ts'
+import { type ChangeEvent, changeEvent, isRepaired } from './change-event.ts'
 import { type Change, ChangeWriter, RolledBackByRejection } from './change-writer.ts'
 import { type ChangeRecords, joinAcross, joinKeyChanges, type ParsedRecord } from './key-changes.ts'
 import { type Layout, Layouts } from './layout.ts'
 import type { Checkpoints, Progress } from './progress.ts'
-import { RoundedColumns } from './rounded-columns.ts'
 import type { SinkConfig, SinkSettings } from './sink-config.ts'
 import { type CopyDefinition, type KeyBinding, SourceKeys } from './source-keys.ts'
 import type { TableNames } from './table-names.ts'
@@ -82,7 +81,7 @@ export class RecordWriter {
   private readonly topics: TableTopics
   private readonly layouts: Layouts
   private readonly tables: Tables
-  private readonly rounded: RoundedColumns
+  private readonly rounded = new Set<string>()
   /** The records already reported as rejected, so that a retry of their batch does not report them again. */
   private readonly rejected = new WeakSet<SinkRecord>()
   /** The offset of each partition's last delete event, or of the last tombstone that has followed it. */
@@ -98,7 +97,6 @@ export class RecordWriter {
     this.topics = topics
     this.layouts = new Layouts(settings)
     this.tables = new Tables(settings, session, context.log)
-    this.rounded = new RoundedColumns(context)
   }
 
   /**
@@ -150,8 +148,8 @@ export class RecordWriter {
         if (table === null) routed.push(step)
         else {
           const layout = event.operation === 'truncate' ? null : this.layouts.of(record, event)
-          if (!this.topics.has(table, record))
-            await this.withRetries((database) => this.topics.add(database, table, { record, source }))
+          const route = { record, table, source, isChangeEvent: layout?.isChangeEvent !== false || isRepaired(record) }
+          if (!this.topics.has(route)) await this.withRetries((database) => this.topics.add(database, route))
           if (layout === null) await this.checkTruncation(table, record.source)
           routed.push({ record, event, left, table, layout })
         }
@@ -271,7 +269,7 @@ export class RecordWriter {
 
   /** Reads the definitions of the batch's tables. Nobody can alter, rename or drop them until the transaction ends. */
   private async describe(database: Database, { steps, tried }: Batch) {
-    const { settings, rounded } = this
+    const { settings, rounded, context } = this
     const wasTried = (change: TableChange): boolean => tried.has(changeName(change))
     const targets = new Map<TableName, Target>()
     const constraints = new Map<TableName, Constraints>()
@@ -285,8 +283,7 @@ export class RecordWriter {
         settings.followsKeys && columns !== null && indexes !== null
           ? await this.sourceKeys(database, { table, columns, indexes, references }, tried).bind(own)
           : new Map<Layout, KeyBinding>()
-      const deps = { settings, rounded, wasTried, keys, properties: this.context.properties }
-      targets.set(table, new Target(table, columns, deps))
+      targets.set(table, new Target(table, columns, { settings, rounded, wasTried, keys, context }))
     }
     return { targets, order: new WriteOrder(constraints) }
   }

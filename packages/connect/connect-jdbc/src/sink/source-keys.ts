@@ -11,6 +11,7 @@ import {
   type Column,
   type Constraints,
   type Database,
+  hasColumns,
   type Index,
   SetupError,
   type TableName,
@@ -90,12 +91,8 @@ export class SourceKeys {
   }
 
   private indexed(layout: Layout): KeyBinding | null {
-    const names = keyFields(layout).map((field) => this.columnOf(field)?.name)
-    const isKey = ({ columns }: Index): boolean => {
-      // MariaDB adds a time column to each index of a system-versioned table.
-      const own = columns.filter((name) => names.includes(name) || !isVersionTime(findColumn(this.copy.columns, name)))
-      return own.length === names.length && own.every((name) => names.includes(name))
-    }
+    const key = keyFields(layout).map((field) => this.columnOf(field))
+    const isKey = (index: Index): boolean => hasColumns(index, key)
     const index =
       this.copy.indexes.find((candidate) => candidate.kind !== 'plain' && isKey(candidate)) ??
       (layout.isDeletion ? this.own : this.keys).find(isKey)
@@ -190,12 +187,10 @@ export class SourceKeys {
   /** Notes the current key in the rows that have no marker yet. */
   private async markRows(index: Index): Promise<void> {
     const { database } = this.deps
-    const { columns } = this.copy
     const [table, column] = [tableSql(database, this.copy.table), database.quote(MARKER)]
-    if (findColumn(columns, MARKER) === null)
+    if (findColumn(this.copy.columns, MARKER) === null)
       await database.execute(`ALTER TABLE ${table} ADD COLUMN ${column} ${database.typeFor(STRING, true)}`)
-    const name = keyName(index.columns.filter((own) => !isVersionTime(findColumn(columns, own))))
-    await database.execute(`UPDATE ${table} SET ${column} = '${name}' WHERE ${column} IS NULL`)
+    await database.execute(`UPDATE ${table} SET ${column} = '${keyName(index.columns)}' WHERE ${column} IS NULL`)
   }
 
   /** Rows that were written without a key get no delete events, so the new key must already identify them. */
@@ -235,8 +230,4 @@ function keyFields({ fields, keyLength }: Layout): readonly LayoutField[] {
 function keyName(columns: readonly string[]): string {
   const names = columns.map((name) => name.toLowerCase()).toSorted()
   return `key ${crc32(JSON.stringify(names))}`
-}
-
-function isVersionTime(column: Column | null): boolean {
-  return column?.isComputed === true && column.kind === 'instant'
 }

@@ -12,10 +12,19 @@ import type { Progress } from './progress.ts'
 const TABLE_NUMBERS = -(2 ** 52)
 const SOURCE_FIELDS = ['name', 'db', 'schema', 'table']
 
+/** A record, the table that it changes, and its `source` block. */
+export interface Route {
+  readonly record: SinkRecord
+  readonly table: TableName
+  readonly source: Fields | null
+  readonly isChangeEvent: boolean
+}
+
 interface Pair {
-  readonly keyName: string | undefined
+  /** The schema names of the keys of its change events. */
+  readonly keys: Set<string | undefined>
   /** Null if the pair needs no row, and the error if its row cannot be written. */
-  readonly storedIn: Progress | SetupError | null
+  storedIn: Progress | SetupError | null
 }
 
 /** Knows which topics write to which tables. */
@@ -32,22 +41,28 @@ export class TableTopics {
     this.merged = format.includes('${') ? [] : (topics.match(/[^\s,]+/g) ?? [])
   }
 
-  has(table: TableName, { source, key }: SinkRecord): boolean {
-    const pair = this.pairs.get(table)?.get(source.topic)
-    return pair !== undefined && (key.value === null || pair.keyName === key.schema?.name)
+  has({ record: { source, key }, table, isChangeEvent }: Route): boolean {
+    const keys = this.pairs.get(table)?.get(source.topic)?.keys
+    return keys !== undefined && (!isChangeEvent || keys.has(key.schema?.name) || (key.value === null && keys.size > 0))
   }
 
   /** Call this before the record is written. A row that cannot be stored is an error only once it is needed. */
-  async add(database: Database, table: TableName, { record, source }: { record: SinkRecord; source: Fields | null }) {
-    const isNamedByTopic = record.topic === record.source.topic && /^(?!.*\$\{source\.).*\$\{topic\}/.test(this.format)
-    let storedIn: Pair['storedIn'] = isNamedByTopic || source === null ? null : this.progress
-    const text = JSON.stringify(source, SOURCE_FIELDS)
-    const place = { topic: record.source.topic, partition: tableNumber(table) }
-    await storedIn?.writeRow(database, place, [keyNumber(record), text]).catch((error: unknown) => {
-      if (!(error instanceof SetupError)) throw error
-      storedIn = error
-    })
-    getOrInsert(this.pairs, table, () => new Map()).set(place.topic, { keyName: record.key.schema?.name, storedIn })
+  async add(database: Database, { record, table, source, isChangeEvent }: Route): Promise<void> {
+    const { topic } = record.source
+    const own = getOrInsert(this.pairs, table, () => new Map<string, Pair>())
+    const pair = getOrInsert(own, topic, (): Pair => ({ keys: new Set(), storedIn: null }))
+    if (!isChangeEvent) return
+    if (record.topic !== topic || !this.format.includes('${topic}') || this.format.includes('${source.')) {
+      const values = [keyNumber(record), JSON.stringify(source, SOURCE_FIELDS)] as const
+      pair.storedIn = this.progress
+      await this.progress
+        ?.writeRow(database, { topic, partition: tableNumber(table) }, values)
+        .catch((error: unknown) => {
+          if (!(error instanceof SetupError)) throw error
+          pair.storedIn = error
+        })
+    }
+    pair.keys.add(record.key.schema?.name)
   }
 
   /** Returns another topic that writes to the table. */
@@ -63,7 +78,7 @@ export class TableTopics {
     if (storedIn instanceof SetupError) throw storedIn
     // The name of a topic contains no quotes.
     const isForeign = `topic_partition = ${tableNumber(table)} AND topic NOT IN ('${[...own.keys()].join("','")}')`
-    return (await storedIn?.firstValue(database, (from) => `SELECT topic ${from} WHERE ${isForeign}`)) ?? null
+    return (await storedIn?.select(database, ['topic', isForeign])) ?? null
   }
 
   /**
@@ -71,12 +86,9 @@ export class TableTopics {
    * with such keys, or several.
    */
   async sourceOf(database: Database, record: SinkRecord): Promise<Fields | null> {
-    const { progress } = this
-    if (progress === null) return null
-    const isPair = `topic_partition <= ${TABLE_NUMBERS} AND committed_offset = ${keyNumber(record)}`
-    const rows = (): string => `${progress.rowsSql(database, record.source)} AND ${isPair}`
-    const sql = (): string => `SELECT min(applied) ${rows()} HAVING min(applied) = max(applied)`
-    return JSON.parse((await progress.firstValue(database, sql)) ?? 'null') as Fields | null
+    const isOnly = `topic_partition <= ${TABLE_NUMBERS} AND committed_offset = ${keyNumber(record)} HAVING min(applied) = max(applied)`
+    const text = await this.progress?.select(database, ['min(applied)', isOnly], record.source)
+    return JSON.parse(text ?? 'null') as Fields | null
   }
 }
 

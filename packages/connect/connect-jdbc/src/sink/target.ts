@@ -1,4 +1,4 @@
-import { isNewKeyHalf, lossReporter, type Properties, type SinkRecord } from '@millrace/connect'
+import { isNewKeyHalf, lossReporter, type SinkRecord, type TaskContext } from '@millrace/connect'
 import { type Column, RefusedError, type SqlValue, type TableName } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import { isRepaired } from './change-event.ts'
@@ -6,7 +6,6 @@ import { type Change, NO_ROW } from './change-writer.ts'
 import { type RangeCheck, createRangeCheck, type Overflow } from './range-check.ts'
 import type { ParsedRecord } from './key-changes.ts'
 import type { Layout, LayoutField } from './layout.ts'
-import type { RoundedColumns } from './rounded-columns.ts'
 import type { SinkSettings } from './sink-config.ts'
 import type { KeyBinding } from './source-keys.ts'
 import { type ToSql, toSql } from './sql-values.ts'
@@ -42,8 +41,9 @@ export class NeedsChange extends Error {
 
 export interface TargetDeps {
   readonly settings: SinkSettings
-  readonly rounded: RoundedColumns
-  readonly properties: Properties
+  readonly context: Pick<TaskContext<unknown>, 'properties' | 'warn'>
+  /** The columns whose values the database has rounded, because they could not be widened. */
+  readonly rounded: Set<string>
   readonly keys: ReadonlyMap<Layout, KeyBinding>
   /** Whether a table change was already attempted for this batch. */
   readonly wasTried: (change: TableChange) => boolean
@@ -54,14 +54,12 @@ export class Target {
   private readonly table: TableName
   /** The table's columns, or null if it does not exist. */
   private readonly columns: readonly Column[] | null
-  private readonly settings: SinkSettings
   private readonly deps: TargetDeps
   private readonly bindings = new Map<Layout, Binding>()
 
   constructor(table: TableName, columns: readonly Column[] | null, deps: TargetDeps) {
     this.table = table
     this.columns = columns
-    this.settings = deps.settings
     this.deps = deps
   }
 
@@ -71,7 +69,7 @@ export class Target {
    */
   toChange(step: ParsedRecord, layout: Layout | null): Change | null {
     const { table } = this
-    const { record, event } = step
+    const { record, event, left, mayBeDuplicate = false } = step
     if (this.columns === null) {
       if (layout === null || layout.isDeletion) return null
       throw new NeedsChange(`The table ${plainName(table)} does not exist.`, { kind: 'create', table, layout })
@@ -82,30 +80,22 @@ export class Target {
     const values = fields.map((bound) => this.convertValue(bound, bound.field.of(record, event.row)))
     const row = { columns, values, keyLength, hasPlainIndex }
     if (layout.isDeletion) return { record, table, operation: 'delete', row, oldKeys: NONE, hasMoved: false }
-    if (this.settings.findsOldRows && event.before !== null) {
+    if (this.deps.settings.findsOldRows && event.before !== null) {
       const before = fields.map((bound) => this.convertValue(bound, bound.field.of(record, event.before)) ?? null)
       const operation = event.row === null ? 'delete' : 'write'
       const whole = { ...row, values: values.map((value, at) => (value === undefined ? before[at] : value)) }
       return { record, table, operation, row: whole, before, oldKeys: NONE, hasMoved: false }
     }
-    const formers = this.settings.deletes ? this.formerKeys(step, fields, row) : NONE
-    const hasMoved = formers.length > 0 || isNewKeyHalf(record)
-    return {
-      record,
-      left: step.left,
-      table,
-      operation: 'write',
-      row,
-      oldKeys: formers,
-      hasMoved,
-      mayBeDuplicate: step.mayBeDuplicate === true,
-      replacesRows: hasPlainIndex && event.source !== null && !event.isFromLog,
-    }
+    const oldKeys = this.deps.settings.deletes ? this.formerKeys(step, fields, row) : NONE
+    const hasMoved = oldKeys.length > 0 || isNewKeyHalf(record)
+    const replacesRows = hasPlainIndex && event.source !== null && !event.isFromLog
+    return { record, left, table, operation: 'write', row, oldKeys, hasMoved, mayBeDuplicate, replacesRows }
   }
 
   private bind(columns: readonly Column[], layout: Layout, record: SinkRecord): Binding {
-    const { table, settings } = this
-    const key = this.deps.keys.get(layout)
+    const { table, deps } = this
+    const { settings } = deps
+    const key = deps.keys.get(layout)
     const columnOf = (field: LayoutField): Column | null => key?.renamed.get(field) ?? findColumn(columns, field.name)
     const missing = layout.fields.filter((field) => columnOf(field) === null)
     if (missing.length > 0) {
@@ -130,7 +120,7 @@ export class Target {
           zone: settings.zone,
           timeUnit: settings.timeUnit,
           isChangeEvent: layout.isChangeEvent,
-          report: lossReporter(this.deps.properties, `${plainName(table)}.${column.name}`),
+          report: lossReporter(deps.context.properties, `${plainName(table)}.${column.name}`),
         }),
         fit: createRangeCheck(field.schema, column),
       }
@@ -168,17 +158,20 @@ export class Target {
    */
   private widenOrRound({ field, column, isKey }: BoundField, { wider, isSilent, isRounding = false }: Overflow): void {
     const { table } = this
-    const { settings, rounded, wasTried } = this.deps
+    const { settings, rounded, wasTried, context } = this.deps
     // Round a key only if the sink does nothing but insert. In an update or delete, a rounded key could match the wrong
     // row, or no row. An insert is safe, because the database rejects duplicate keys.
     const canRound = isRounding && (!isKey || (settings.mode === 'insert' && !settings.deletes))
     const rounds = canRound && settings.rounds
-    if (rounds && rounded.has(table, column)) return
+    const name = `${plainName(table)}.${column.name}`
+    if (rounds && rounded.has(name)) return
     const problem = `The column ${column.name} of ${plainName(table)} is too narrow for the value of the field ${field.name}.`
     const change = wider === null || field.schema === null ? null : ({ kind: 'widen', table, column, wider } as const)
     if (change !== null && settings.evolves && !(rounds && wasTried(change))) throw new NeedsChange(problem, change)
-    if (rounds) rounded.add(table, column)
-    else if (isSilent)
+    if (rounds) {
+      rounded.add(name)
+      context.warn(`the database rounds values of ${name}. Widen the column to keep all digits`)
+    } else if (isSilent)
       throw new RefusedError(
         `${problem} Widen the column${change === null ? '' : ', or set auto.evolve=true'}${canRound ? ', or let the database round with rounding.enabled=true' : ''}.`,
       )

@@ -1,7 +1,7 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { MillraceError, VERSION } from '@millrace/base'
 import {
   hasExactTypes,
+  pause,
   typesOffset,
   type SourceConnector,
   type SourceContext,
@@ -14,7 +14,6 @@ import { isTable, type Selection } from '../database/database.ts'
 import { Session } from '../database/session.ts'
 import { type Instant, parseDateTime, settledUntil } from '../times.ts'
 import { NO_LANDMARKS } from './landmarks.ts'
-import { findOffsetColumns, nullableProblem } from './offset-columns.ts'
 import { OptionalColumns } from './optional-columns.ts'
 import {
   BEGINNING,
@@ -105,7 +104,6 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     }
     this.starts = starts
     this.schedule = schedule
-    await this.check()
     if (context.task === 0 && config.query === '') this.tablesDueMs = Date.now() + config['table.poll.interval.ms']
   }
 
@@ -164,7 +162,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     const [next] = this.schedule.toSorted((one, other) => one.dueMs - other.dueMs)
     const dueMs = Math.min(next?.dueMs ?? Infinity, this.tablesDueMs)
     if (next === undefined) this.context.status(`waiting for a table that the connector may read${this.missing}`)
-    await sleep(Math.min(Math.max(dueMs - Date.now(), 0), MAX_SLEEP_MS), undefined, { signal }).catch(() => undefined)
+    await pause(Math.max(dueMs - Date.now(), 0), { signal })
     if (signal.aborted) return
     this.checkForTables()
     if (next === undefined || next.dueMs > Date.now()) return
@@ -207,18 +205,6 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     const now = parseDateTime(await (await (this.session as Session).open()).now()) as Instant
     return { number: null, time: settledUntil(now, config['db.timezone']) }
   }
-
-  private async check(): Promise<void> {
-    const { config } = this.context
-    // Skip the check for a custom query, because databases do not report whether its columns are nullable.
-    if (!config['validate.non.null'] || config.query !== '') return
-    const database = await (this.session as Session).open()
-    for (const { reader } of this.schedule) {
-      const columns = await database.describe(reader.selection)
-      const problem = columns && nullableProblem(findOffsetColumns(columns, config, reader.name), reader.name)
-      if (problem !== null) throw new Error(problem)
-    }
-  }
 }
 
 function configuredStart(config: SourceConfig): Position {
@@ -227,5 +213,3 @@ function configuredStart(config: SourceConfig): Position {
 }
 
 const MAX_NOTES = 10
-/** The maximum delay of a timer. */
-const MAX_SLEEP_MS = 2 ** 31 - 1

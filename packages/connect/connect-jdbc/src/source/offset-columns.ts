@@ -43,18 +43,13 @@ function incrementingColumn(
   return column
 }
 
-/** Explains why rows could be missed if an incrementing or timestamp column is nullable. Returns null if none is. */
-export function nullableProblem({ number, times }: OffsetColumns, table: string): string | null {
-  const time = times.every(({ isOptional }) => isOptional) ? times[0] : undefined
-  const column = number?.isOptional === true ? number : time
-  if (column === undefined) return null
-  return `The column ${column.name} of ${table} may be null, and rows with null there would never be read. Make it NOT NULL, or set validate.non.null=false.`
-}
-
 /** Explains why a table's rows could be missed, unless the settings accept that. Returns null if none can be. */
 export function missedRowsProblem(columns: OffsetColumns, config: SourceConfig, table: string): string | null {
   const { number, times } = columns
   if (number?.hasCachedSequence === true && times.length === 0 && config['open.transactions.wait'])
     return `The sequence of the column ${number.name} of ${table} has a CACHE, so a session can insert numbers that the source has already passed. Alter it to CACHE 1, or set open.transactions.wait=false if only one session inserts.`
-  return config['validate.non.null'] ? nullableProblem(columns, table) : null
+  const time = times.every(({ isOptional }) => isOptional) ? times[0] : undefined
+  const column = number?.isOptional === true ? number : time
+  if (column === undefined || !config['validate.non.null']) return null
+  return `The column ${column.name} of ${table} may be null, and rows with null there would never be read. Make it NOT NULL, or set validate.non.null=false.`
 }

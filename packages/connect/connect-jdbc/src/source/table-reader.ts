@@ -56,7 +56,9 @@ const CLOCK_DIFFERENCE_MS = 10 * 60_000
 
 /** Polls a table or query for new rows. */
 export class TableReader {
-  readonly selection: Selection
+  /** Explains why existing rows may not be read. Null if nothing seems wrong. */
+  hint: string | null = null
+  private readonly selection: Selection
   private readonly config: SourceConfig
   private readonly context: SourceContext<SourceConfig>
   private readonly waits: TransactionWaits
@@ -70,7 +72,6 @@ export class TableReader {
   private seen: { readonly columns: readonly Column[]; readonly identity: string | null } | null = null
   private lookUpDueMs = 0
   private hintDueMs = 0
-  private lastHint: string | null = null
   private warning: string | null = null
   private horizon: Horizon
 
@@ -108,7 +109,10 @@ export class TableReader {
     }
     this.seen = { columns, identity: isTable(selection) ? await database.identity(selection) : null }
     const version = { columns, offsetColumns: findOffsetColumns(columns, this.config, this.name) }
-    this.checkOffsetColumns(version.offsetColumns)
+    // Check at each poll, because a migration can make a column nullable or change its sequence.
+    const problem = isTable(selection) ? missedRowsProblem(version.offsetColumns, this.config, this.name) : null
+    if (problem !== null) throw new SetupError(problem)
+    this.warning = null
     const moved = await this.check(database, version)
     const sql = await this.sql(database, version)
     const pages = database.read({ sql, columns, pageRows: this.config['batch.max.rows'] })
@@ -129,11 +133,6 @@ export class TableReader {
     const columns = await database.describe(selection)
     const identity = isTable(selection) ? await database.identity(selection) : null
     return !isDeepStrictEqual(seen, { columns, identity })
-  }
-
-  /** A hint that explains why existing rows may not be read, or null if nothing seems wrong. */
-  get hint(): string | null {
-    return this.lastHint
   }
 
   /** What the task status says about rows that are delayed or can be missed. */
@@ -158,13 +157,6 @@ export class TableReader {
    */
   private get hasLandmarks(): boolean {
     return isTable(this.selection) && this.config.mode !== 'bulk'
-  }
-
-  /** Runs at each poll, because a migration can make a column nullable or change its sequence. */
-  private checkOffsetColumns(offsetColumns: OffsetColumns): void {
-    const problem = isTable(this.selection) ? missedRowsProblem(offsetColumns, this.config, this.name) : null
-    if (problem !== null) throw new SetupError(problem)
-    this.warning = null
   }
 
   private mark(landmarks: Landmarks): void {
@@ -262,10 +254,10 @@ export class TableReader {
     const { ms } = parseDateTime(await database.now()) as Instant
     const text = dateTimeText({ ms: ms + CLOCK_DIFFERENCE_MS, nanos: 0 }, zone)
     const sql = `SELECT ${time} AS millrace_0 FROM ${fromSql(database, this.selection)} WHERE ${time} > '${text}' LIMIT 1`
-    this.lastHint = null
+    this.hint = null
     for await (const page of database.read({ sql, columns: [], pageRows: 1 }))
       for (const [found] of page)
-        this.lastHint = `${this.name} has rows with future timestamps, such as ${String(found)}, which are only read when their time has passed. If these are local times, set db.timezone, which is ${zone}`
+        this.hint = `${this.name} has rows with future timestamps, such as ${String(found)}, which are only read when their time has passed. If these are local times, set db.timezone, which is ${zone}`
   }
 
   private async *records(

@@ -135,7 +135,7 @@ export function describeMigrations(open: () => Promise<TestDatabase>): void {
       expect(run.rejected.map(({ record }) => record.offset)).toEqual([1, 2, 3, 4])
       const row = { price: '1.23', seen: '2024-02-12 10:11:12' }
       expect(await database.query('SELECT price, seen FROM rounded')).toEqual([row, row])
-      expect(run.reports.statuses[0]).toContain('rounds values of rounded.total, rounded.price, rounded.seen.')
+      expect(run.reports.statuses[0]).toMatch(/rounds values of rounded.total\..* rounded.price\..* rounded.seen\./)
     })
 
     it('rounds in a column that auto.evolve cannot widen, but not in a key', async () => {

@@ -7,7 +7,8 @@ import {
   type SentRecord,
   type Transaction,
 } from '@millrace/client'
-import { hasRejection, withoutRejected } from './rejected-records.ts'
+import type { ErrorHandling } from './error-handling.ts'
+import { isRejection } from './record-faults.ts'
 import {
   convertInBatches,
   type ConvertedBatch,
@@ -187,4 +188,23 @@ async function beginAttempt(producer: Producer, failTask: (error: unknown) => vo
       return ended.catch(() => undefined)
     },
   }
+}
+
+function hasRejection(error: unknown): error is SendAllError {
+  return error instanceof SendAllError && error.outcomes.some(isRejection)
+}
+
+/**
+ * After a failed `sendAll`, returns the records that were not permanently rejected. Throws if no record was rejected,
+ * or if skipping is not allowed.
+ */
+function withoutRejected(
+  records: readonly ProducerRecord[],
+  error: unknown,
+  errors: ErrorHandling,
+): readonly ProducerRecord[] {
+  if (!hasRejection(error)) throw error
+  for (const [at, outcome] of error.outcomes.entries())
+    if (isRejection(outcome)) errors.skipOrThrow(outcome, { where: { topic: records[at]?.topic }, record: records[at] })
+  return records.filter((_, at) => !isRejection(error.outcomes[at]))
 }

@@ -6,18 +6,18 @@ const MAX_WARNINGS = 5
 
 /** Combines a task's current activity and its lasting warnings into one status text. */
 export function taskStatus(report: (text: string) => void, log: Logger): Pick<TaskContext<unknown>, 'status' | 'warn'> {
-  const shown: string[] = []
+  const warnings = new Set<string>()
   let activity = ''
-  let hidden = 0
   const status = (text: string): void => {
     activity = text
-    const more = hidden > 0 ? `the log has ${hidden} more` : ''
+    const shown = Array.from(warnings.values().take(MAX_WARNINGS), (warning) => `warning: ${warning}`)
+    const more = warnings.size > MAX_WARNINGS ? `the log has ${warnings.size - MAX_WARNINGS} more` : ''
     report([activity, ...shown, more].filter((part) => part !== '').join('; '))
   }
   const warn = (warning: string): void => {
+    if (warnings.has(warning)) return
+    warnings.add(warning)
     log.warn({ warning }, 'task has a warning')
-    if (shown.length < MAX_WARNINGS) shown.push(`warning: ${warning}`)
-    else hidden++
     status(activity)
   }
   return { status, warn }

@@ -1,4 +1,5 @@
 import {
+  attributes,
   baseOffset,
   baseTimestamp,
   type BatchRecord,
@@ -28,7 +29,7 @@ export function hasSameRecords(copied: Uint8Array, bytes: Uint8Array): boolean {
   for (const batch of wholeBatches(bytes)) {
     if (baseOffset(batch, 0) > last) break
     checkCrc(batch)
-    if (isGap(batch, 0) || lastOffset(batch, 0) < first || hasEqualBytes(batch, copied)) continue
+    if (isGap(batch, 0) || lastOffset(batch, 0) < first || isSameBatch(batch, copied)) continue
     if (baseOffset(batch, 0) !== first || lastOffset(batch, 0) !== last) return false
     const own = new Map(decodeRecords(copied).map((record) => [record.offset, record]))
     if (!decodeRecords(batch).every((record) => isEqual(record, own.get(record.offset) ?? record))) return false
@@ -63,15 +64,9 @@ export function wholeBatches(bytes: Uint8Array): readonly Uint8Array[] {
 }
 
 /** Compares two batches, ignoring the producer and leader epoch, which change when a batch is copied. */
-function hasEqualBytes(one: Uint8Array, other: Uint8Array): boolean {
-  return (
-    baseOffset(one, 0) === baseOffset(other, 0) &&
-    lastOffset(one, 0) === lastOffset(other, 0) &&
-    recordCount(one, 0) === recordCount(other, 0) &&
-    baseTimestamp(one, 0) === baseTimestamp(other, 0) &&
-    maxTimestamp(one, 0) === maxTimestamp(other, 0) &&
-    areEqual(recordsSection(one, 0), recordsSection(other, 0))
-  )
+export function isSameBatch(one: Uint8Array, other: Uint8Array): boolean {
+  const fields = [baseOffset, lastOffset, attributes, recordCount, baseTimestamp, maxTimestamp]
+  return fields.every((of) => of(one, 0) === of(other, 0)) && areEqual(recordsSection(one, 0), recordsSection(other, 0))
 }
 
 export function decodeRecords(batch: Uint8Array): readonly BatchRecord[] {

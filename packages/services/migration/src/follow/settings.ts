@@ -1,8 +1,9 @@
+import { toChunks } from '@millrace/base'
 import type { ConfigChange, ConfigEntry } from '@millrace/client'
 import { DELETE_PROTECTION } from '@millrace/settings'
-import { type Clusters, outcomes } from '../clusters.ts'
+import { type Clusters, outcomes, topicSettings } from '../clusters.ts'
 import { copyNewTopics } from './new-topics.ts'
-import { isOfTopic, translate } from './topic-settings.ts'
+import { isOfTopic, SIZE_LIMIT, translate } from './topic-settings.ts'
 
 /** The maximum number of topics per request. */
 const CHUNK_SIZE = 500
@@ -19,8 +20,7 @@ export async function copySettings({ source, target, topics }: Clusters): Promis
     return copies.map((copy) => ({ name, copy, count: partitions.length }))
   })
   const problems: string[] = []
-  for (let from = 0; from < pairs.length; from += CHUNK_SIZE)
-    problems.push(...(await alterSettings({ source, target }, pairs.slice(from, from + CHUNK_SIZE))))
+  for (const some of toChunks(pairs, CHUNK_SIZE)) problems.push(...(await alterSettings({ source, target }, some)))
   for (const { copy, count } of pairs)
     if (count > (counts.get(copy) ?? 0))
       await target.admin
@@ -33,23 +33,8 @@ async function alterSettings(
   { source, target }: Pick<Clusters, 'source' | 'target'>,
   pairs: readonly { readonly name: string; readonly copy: string }[],
 ): Promise<readonly string[]> {
-  const settingsIn = ({ admin }: typeof source, names: readonly string[]): Promise<readonly Settings[]> =>
-    outcomes(
-      admin.configs.describe(
-        names.map((name) => ({ type: 'topic', name })),
-        { documentation: false },
-      ),
-    )
-  const [theirs, own] = await Promise.all([
-    settingsIn(
-      source,
-      pairs.map(({ name }) => name),
-    ),
-    settingsIn(
-      target,
-      pairs.map(({ copy }) => copy),
-    ),
-  ])
+  const [names, copies] = [pairs.map(({ name }) => name), pairs.map(({ copy }) => copy)]
+  const [theirs, own] = await Promise.all([topicSettings(source, names), topicSettings(target, copies)])
   const problems: string[] = []
   const changed = pairs.flatMap(({ copy }, at) => {
     const [wanted, present] = [theirs[at] ?? [], own[at] ?? []]
@@ -67,8 +52,6 @@ async function alterSettings(
   return [...problems, ...refused]
 }
 
-type Settings = readonly ConfigEntry[] | Error
-
 /**
  * Returns the changes that give a topic the `wanted` settings, omitting those that this cluster does not know or would
  * reject.
@@ -83,9 +66,9 @@ export function settingChanges(
   return Object.fromEntries([
     ...[...given].filter(([name, value]) => known.has(name) && own.get(name) !== value),
     // Remove the overrides that the source lacks, except delete protection. A mirror may be protected even if its
-    // source is not, since Apache Kafka has no such setting.
+    // source is not, since Apache Kafka has no such setting. The size limit of a fenced source is unknown.
     ...[...own.keys()]
-      .filter((name) => !given.has(name) && name !== DELETE_PROTECTION)
+      .filter((name) => !given.has(name) && name !== DELETE_PROTECTION && name !== SIZE_LIMIT)
       .map((name) => [name, null] as const),
   ])
 }

@@ -23,6 +23,9 @@ export interface Translated {
  * during a cutover) and the replication throttles (which contain the source's broker IDs).
  */
 const OWN = /^mirror\.|^scheduler\.enable$|\.replication\.throttled\.replicas$/
+/** A promotion sets this limit to `FENCE` at the source. That value is never copied. */
+export const SIZE_LIMIT = 'max.message.bytes'
+export const FENCE = '0'
 /** Tiered storage settings, which have no effect because a mirror topic cannot be tiered. */
 const TIERING = /^remote\.|^local\.retention\./
 /** The old timestamp limit. Kafka 3.6 split it into the two settings below, and 4.0 removed it. */
@@ -46,7 +49,7 @@ export function translate(entries: readonly ConfigEntry[]): Translated {
   const ignored: string[] = []
   const replaced: string[] = []
   for (const { name, value, source } of withTimestampLimits(entries)) {
-    if (value === null || OWN.test(name)) continue
+    if (value === null || OWN.test(name) || (name === SIZE_LIMIT && value === FENCE)) continue
     // Validation stops the writes to a topic whose schemas are not in this cluster, so the user must enable it.
     if (VALIDATION_SETTINGS.includes(name)) {
       if (parseBoolean(value)) replaced.push(`${name}=${value} becomes false, until you set it on this cluster`)

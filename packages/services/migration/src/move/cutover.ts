@@ -22,7 +22,7 @@ export function cutOver(source: Client, target: Client, options: CutoverOptions)
     const differences = await findDifferences(move, options)
     return differences.length > 0 ? differences : copyShareGroups(move, options)
   }
-  return promote(source, target, { ...options, prepare })
+  return promote(source, target, { fencesSource: true, ...options, prepare })
 }
 
 /**

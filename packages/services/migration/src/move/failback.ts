@@ -3,6 +3,7 @@ import { AuthorizationError, type Client, type NewOffset } from '@millrace/clien
 import { outcomes } from '../clusters.ts'
 import { GROUPS_WITH_OFFSETS, hasHadMembers, TargetOffsets, findShareGroups, unlistedGroups } from '../follow/groups.ts'
 import { readEnds, type MovedPartition, movedPartitionName, targetPartition, type PartitionEnds } from './ends.ts'
+import { unfenceSource } from './fence.ts'
 import type { MovedTopic } from './moved-topics.ts'
 import { returningId, copyRecordsBack } from './copy-back.ts'
 import { QUIET_MS, PartitionReaders, type Sleep } from './partition-readers.ts'
@@ -62,6 +63,12 @@ export async function failBack(
   const quiet = promoted.length === 0 ? null : sleep(quietMs)
   const back = new Failback({ source, target, readers, onRecords })
   for (const [{ name }, problem] of orphans) back.problems.push(`${name}: ${problem}`)
+  back.problems.push(
+    ...(await unfenceSource(
+      source,
+      topics.filter((topic) => !orphans.has(topic)),
+    )),
+  )
   for (let from = 0; from < ends.length; from += CONCURRENCY)
     await Promise.all(ends.slice(from, from + CONCURRENCY).map((moved) => back.copyPartitionBack(moved)))
   await quiet

@@ -1,7 +1,7 @@
-import { ErrorCode, isDeliveryTopic } from '@millrace/base'
+import { ErrorCode, isDeliveryTopic, toChunks } from '@millrace/base'
 import { type Client, type ConfigEntry, KafkaError, type TopicMetadata } from '@millrace/client'
 import { mirrorOrigin, mirrorSource } from '@millrace/settings'
-import { outcomes } from '../clusters.ts'
+import { topicSettings } from '../clusters.ts'
 
 /** A mirror topic in this cluster, which may already have been promoted. */
 export interface MovedTopic {
@@ -83,14 +83,13 @@ function parseOffsets(text: string, partitions: number): readonly (number | null
 
 /** Adds each topic's settings, omitting topics that were deleted since they were listed. */
 export async function withSettings(
-  { admin }: Client,
+  client: Client,
   topics: readonly TopicMetadata[],
 ): Promise<readonly TopicWithSettings[]> {
   const found: TopicWithSettings[] = []
-  for (let from = 0; from < topics.length; from += CHUNK_SIZE) {
-    const some = topics.slice(from, from + CHUNK_SIZE)
-    const resources = some.map(({ name }) => ({ type: 'topic' as const, name }))
-    const answers = await outcomes(admin.configs.describe(resources, { documentation: false }))
+  for (const some of toChunks(topics, CHUNK_SIZE)) {
+    const names = some.map(({ name }) => name)
+    const answers = await topicSettings(client, names)
     for (const [at, topic] of some.entries()) {
       const settings = answers[at] ?? []
       if (settings instanceof KafkaError && settings.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue

@@ -10,9 +10,8 @@ import {
   nextOffset,
   producerId,
   recordCount,
-  wholeBatchBytes,
 } from '@millrace/records'
-import { areEqual, decodeRecords } from '../copy/same-records.ts'
+import { areEqual, decodeRecords, wholeBatches } from '../copy/same-records.ts'
 import { type MovedPartition, targetPartition, sourcePartition } from './ends.ts'
 import type { MovedTopic } from './moved-topics.ts'
 
@@ -106,15 +105,13 @@ export class PartitionReader {
       if (empty === LATE_READS)
         throw new Error(`${topic}-${partition} has records from offset ${next} on, but its broker does not send them`)
       const { bytes, wasFirst } = await this.read(next)
-      let at = 0
-      for (let size = wholeBatchBytes(bytes, 0); size > 0; size = wholeBatchBytes(bytes, at)) {
-        const batch = bytes.subarray(at, at + size)
-        at += size
+      const batches = wholeBatches(bytes)
+      for (const batch of batches) {
         if (baseOffset(batch, 0) >= end) return
         next = Math.max(next, nextOffset(batch, 0))
         if (recordCount(batch, 0) > 0) yield batch
       }
-      if (at > 0) empty = 0
+      if (batches.length > 0) empty = 0
       else if (wasFirst) empty++
     }
   }

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MIRRORED_PRODUCER_ID_BASE } from '@millrace/base'
+import { MIRRORED_PRODUCER_ID_BASE, toChunks } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import { type Clusters, outcomes } from '../clusters.ts'
+import { type Clusters, topicSettings } from '../clusters.ts'
 import { type AccessProblem, checkAccess, copyAccess } from '../follow/access.ts'
 import { copyLastOffsets, copyOffsets, skippedGroupsNote, unlistedGroups } from '../follow/groups.ts'
 import { copySettings } from '../follow/settings.ts'
@@ -14,6 +14,7 @@ import {
   partitionsOf,
   sourcePartition,
 } from './ends.ts'
+import { fenceSource, unfenceSource } from './fence.ts'
 import { type MovedTopic, movedTopics, offsetsText, PROMOTED_OFFSETS } from './moved-topics.ts'
 import { QUIET_MS, PartitionReaders, type Sleep } from './partition-readers.ts'
 import { withRelated } from './related-topics.ts'
@@ -35,6 +36,8 @@ export interface PromoteOptions {
    * Default: 3 seconds.
    */
   readonly quietMs?: number
+  /** Makes the source topics reject records from then on. */
+  readonly fencesSource?: boolean
   /** Replaces the default timer. */
   readonly sleep?: Sleep
   /** Runs once the mirrors have caught up and nothing else blocks them. Returns what still blocks the promotion. */
@@ -80,7 +83,7 @@ function joinNotes(first: string | null, second: string | null): string | null {
 }
 
 async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promotion> {
-  const { quietMs = QUIET_MS, sleep: wait = sleep, isDryRun = false, ignoresAclErrors = false } = options
+  const { quietMs = QUIET_MS, sleep: wait = sleep, isDryRun = false, ignoresAclErrors = false, fencesSource } = options
   const { source, target, topics } = move
   const first = await readEnds(source, target, topics)
   // Stop before copying settings and offsets from what may be the wrong source.
@@ -100,6 +103,7 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
     ...(await findUncopied(source, target, topics)),
     ...(await findBlockers(move, first, wait)),
     ...(await unlistedGroups(source, 'at the source')),
+    ...(fencesSource === true ? await fenceSource(source, topics, { validateOnly: true }) : []),
   ]
   if (problems.length === 0 && options.prepare !== undefined) problems.push(...(await options.prepare(move)))
   const skipped = joinNotes(await skippedGroupsNote(source), schedulers.note)
@@ -112,11 +116,12 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
   const { blocking, note } = classifyProblems((await copyAccess(clusters)).problems, ignoresAclErrors)
   if (blocking.length > 0) return { ...NOTHING, problems: blocking, note }
   const { copied, failed } = await copyLastOffsets(clusters)
+  const open = fencesSource === true ? await fenceSource(source, topics) : []
   // Check the ends again, because copying many groups is slow and a producer may have written meanwhile.
   const last = await readEnds(source, target, topics)
   const late = [...failed.map(({ group, problem }) => `group ${group}: ${problem}`), ...endProblems(first, last)]
-  late.push(...(await findUncopied(source, target, topics)))
-  if (late.length > 0) return { ...NOTHING, problems: late }
+  late.push(...open, ...(await findUncopied(source, target, topics)))
+  if (late.length > 0) return { ...NOTHING, problems: [...late, ...(await unfenceSource(source, topics))] }
   await markPromoted(target, topics, last.ends)
   return { problems: [], promoted: topics.map(({ name }) => name), groups: copied, note: joinNotes(skipped, note) }
 }
@@ -150,8 +155,8 @@ async function copyRest(clusters: Clusters): Promise<readonly string[]> {
 /** The read-only counterpart of `copyRest`, for a dry run. */
 async function tryRest({ source, target, topics }: Move): Promise<readonly string[]> {
   const groups = await groupProgress(source, target, topics)
-  const resources = topics.map((topic) => ({ type: 'topic' as const, name: topic.source }))
-  const settings = await outcomes(source.admin.configs.describe(resources, { documentation: false }))
+  const names = topics.map((topic) => topic.source)
+  const settings = await topicSettings(source, names)
   return [
     ...settings.flatMap((outcome, at) =>
       outcome instanceof Error ? `topic ${topics[at]?.name}: ${outcome.message}` : [],
@@ -212,8 +217,7 @@ async function markPromoted(
   ends: readonly Pick<PartitionEnds, 'topic' | 'own'>[],
 ): Promise<void> {
   const byTopic = Map.groupBy(ends, ({ topic }) => topic.topicId)
-  for (let from = 0; from < topics.length; from += CHUNK_SIZE) {
-    const some = topics.slice(from, from + CHUNK_SIZE)
+  for (const some of toChunks(topics, CHUNK_SIZE)) {
     const withOffsets = some.map(({ name, topicId }) => {
       const offsets = offsetsText((byTopic.get(topicId) ?? []).map(({ own }) => own))
       return { type: 'topic' as const, name, changes: { 'mirror.promoted': 'true', [PROMOTED_OFFSETS]: offsets } }

@@ -1,16 +1,7 @@
 import { hash } from 'node:crypto'
 import type { Client, ConsumedRecord, TopicPartition } from '@millrace/client'
-import {
-  attributes,
-  baseOffset,
-  baseTimestamp,
-  isControl,
-  lastOffset,
-  maxTimestamp,
-  producerId,
-  recordCount,
-  recordsSection,
-} from '@millrace/records'
+import { isControl, producerId, recordCount } from '@millrace/records'
+import { isSameBatch } from '../copy/same-records.ts'
 import { readEnds, type MovedPartition, targetPartition, partitionsOf, sourcePartition } from './ends.ts'
 import type { MovedTopic } from './moved-topics.ts'
 import { returningId } from './copy-back.ts'
@@ -254,14 +245,6 @@ function computeChecksum(value: Uint8Array, headers: ConsumedRecord['headers']):
     header.value === null ? null : Buffer.from(header.value).toString('latin1'),
   ])
   return hash('sha256', Buffer.concat([Buffer.from(JSON.stringify(texts)), value]), 'base64').slice(0, 12)
-}
-
-/** Compares two batches, ignoring the producer and leader epoch, which change when a batch is copied. */
-function isSameBatch(one: Uint8Array, other: Uint8Array): boolean {
-  return (
-    [baseOffset, lastOffset, attributes, baseTimestamp, maxTimestamp].every((of) => of(one, 0) === of(other, 0)) &&
-    Buffer.compare(recordsSection(one, 0), recordsSection(other, 0)) === 0
-  )
 }
 
 /** Iterates over an offset range of a partition, by batch or by record. */
