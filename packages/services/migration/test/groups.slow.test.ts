@@ -191,8 +191,6 @@ test('a group is ready when it has no members at the source and its last offsets
   await commit(target, 2)
   for await (const _ of source.consumer({ group: 'billing', topics: ['orders'] })) {
     expect(await states(sites)).toEqual(['billing: at the source'])
-    // Before Kafka 2.6, ListGroups returns no group states.
-    expect(await states({ source: listing(source, { state: '' }), target })).toEqual(['billing: at the source'])
     break
   }
   await commit(source, 3)

@@ -167,6 +167,13 @@ export class SetupError extends Error {
   override readonly name = 'SetupError'
 }
 
+/** Carries an error that is not the database's out of a transaction, which is rolled back and not retried. */
+export class Interruption extends SetupError {}
+
+export function interrupt(cause: unknown): never {
+  throw new Interruption((cause as Error).message, { cause })
+}
+
 /** An error caused by one record that does not fit its table. Other records may still succeed. */
 export class RefusedError extends Error {
   override readonly name = 'RefusedError'

@@ -330,8 +330,7 @@ class MysqlDatabase implements Database {
   }
 
   async now(): Promise<string> {
-    const rows = await queryRows(this.connection, 'SELECT UTC_TIMESTAMP(6)')
-    return String(rows[0]?.[0])
+    return String(await this.firstValue('SELECT UTC_TIMESTAMP(6)'))
   }
 
   timeExpression({ name }: Column): string {

@@ -276,8 +276,7 @@ class PostgresDatabase implements Database {
   }
 
   async now(): Promise<string> {
-    const { rows } = await this.client.query<{ now: string }>(`SELECT clock_timestamp() AT TIME ZONE 'UTC' AS now`)
-    return rows[0]?.now as string
+    return String(await this.firstValue(`SELECT clock_timestamp() AT TIME ZONE 'UTC'`))
   }
 
   timeExpression({ name }: Column): string {

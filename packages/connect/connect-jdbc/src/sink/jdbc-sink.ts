@@ -1,4 +1,4 @@
-import { VERSION } from '@millrace/base'
+import { toChunks, VERSION } from '@millrace/base'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   isOldKeyHalf,
@@ -26,6 +26,7 @@ import {
 } from './sink-config.ts'
 import { TableNames } from './table-names.ts'
 import { TableTopics } from './table-topics.ts'
+import { Tables } from './tables.ts'
 import { JdbcVerifier } from './verifier.ts'
 
 /**
@@ -73,9 +74,10 @@ class JdbcSinkTask extends KeyChangeTask implements SinkTask<SinkConfig> {
     this.context = context
     this.settings = settings
     this.session = session
-    this.progress = settings.progressTable === null ? null : new Progress(settings.progressTable, session, context)
+    const shared = { session, context, tables: new Tables(settings, session, context.log) }
+    this.progress = settings.progressTable === null ? null : new Progress(settings.progressTable, shared)
     const topics = new TableTopics(this.progress, settings.tableFormat, context.properties)
-    const deps = { session, context, progress: this.progress, names: new TableNames(settings), topics }
+    const deps = { ...shared, progress: this.progress, names: new TableNames(settings), topics }
     const forOthers = sinkSettings(context.config, context.properties, 'other')
     const writer = new RecordWriter(settings, deps)
     const isSame = (['mode', 'keyMode', 'deletes'] as const).every((key) => forOthers[key] === settings[key])
@@ -83,10 +85,8 @@ class JdbcSinkTask extends KeyChangeTask implements SinkTask<SinkConfig> {
   }
 
   override async put(records: readonly SinkRecord[]): Promise<void> {
-    const { batchSize } = this.settings
     const open = this.done.size === 0 ? records : records.filter((record) => !this.done.has(record))
-    for (let at = 0; at < open.length; at += batchSize) {
-      const batch = open.slice(at, at + batchSize)
+    for (const batch of toChunks(open, this.settings.batchSize)) {
       await super.put(batch)
       for (const record of batch) this.done.add(record)
     }

@@ -9,7 +9,15 @@ import {
   type TopicDescription,
   type TopicPartition,
 } from '@millrace/connect'
-import { type Column, type Database, SetupError, type TableName, tableSql, type Write } from '../database/database.ts'
+import {
+  type Column,
+  type Database,
+  interrupt,
+  SetupError,
+  type TableName,
+  tableSql,
+  type Write,
+} from '../database/database.ts'
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
 import {
@@ -29,6 +37,13 @@ import { ChangeHistory, MAX_PAGES } from './change-history.ts'
 import type { ParsedRecord } from './key-changes.ts'
 import type { SinkConfig } from './sink-config.ts'
 import { isBefore, type LogPosition, parseLogPosition } from './source-position.ts'
+import type { Tables } from './tables.ts'
+
+export interface SinkDeps {
+  readonly session: Session
+  readonly tables: Tables
+  readonly context: SinkContext<SinkConfig>
+}
 
 interface Checkpoint {
   /** The stored progress, or null if the partition has no checkpoint. */
@@ -60,12 +75,11 @@ const VERIFY = 'Run millrace connector verify'
 export class Progress {
   private readonly table: TableName
   private readonly session: Session
+  private readonly tables: Tables
   private readonly context: SinkContext<SinkConfig>
   /** The columns of the progress table, or null while it does not exist. */
   private columns: readonly Column[] | null = null
   private known = new WeakMap<TopicPartition, Checkpoint>()
-  /** Checkpoints written for a different topic with the same name. They stay here until `inherit` examines them. */
-  private readonly foreign = new Map<TopicPartition, Checkpoint & { readonly applied: Applied }>()
   private readonly topics = new WeakMap<TopicPartition, TopicDescription>()
   private readonly noted = new Map<string, TopicPartition>()
   private readonly unsaved = new Map<TopicPartition, number>()
@@ -76,7 +90,8 @@ export class Progress {
   /** The partitions for which this task has reported that it skips changes older than the history. */
   private readonly unproved = new WeakSet<TopicPartition>()
 
-  constructor(table: TableName, session: Session, context: SinkContext<SinkConfig>) {
+  constructor(table: TableName, { session, tables, context }: SinkDeps) {
+    this.tables = tables
     this.table = table
     this.session = session
     this.context = context
@@ -96,27 +111,20 @@ export class Progress {
   /** Reads the checkpoints of new partitions, outside of a transaction. */
   async load(database: Database, sources: readonly TopicPartition[]): Promise<void> {
     const unknown = sources.filter((source) => !this.known.has(source))
-    if (unknown.length > 0)
-      await this.withAdvice(async () => {
-        this.columns = await database.target(this.table)
-        for (const source of unknown) this.known.set(source, await this.read(database, source))
-      })
+    if (unknown.length > 0) this.columns = await this.withAdvice(() => database.target(this.table))
+    for (const source of unknown)
+      this.known.set(source, await this.inherit(source, await this.withAdvice(() => this.read(database, source))))
   }
 
-  /**
-   * Adopts checkpoints that were written for the original topic before a migration. Such a checkpoint is still valid
-   * for the offsets that the migration copied. This method sends requests to the cluster.
-   */
-  async inherit(): Promise<void> {
-    for (const [source, { applied, committed }] of this.foreign) {
-      const origin = await this.context.origin(source)
-      this.foreign.delete(source)
-      if (origin?.id !== applied.topicId) continue
-      const next = Math.min(applied.next, origin.endOffset)
-      this.known.set(source, {
-        applied: { ...applied, ...this.identity(source), next, epoch: undefined },
-        committed: Math.min(committed, origin.endOffset),
-      })
+  /** A checkpoint of another topic with the same name is valid only for the offsets that a migration has copied. */
+  private async inherit(source: TopicPartition, { applied, committed }: Checkpoint): Promise<Checkpoint> {
+    const identity = this.identity(source)
+    if (applied === null || applied.topicId === identity.topicId) return { applied, committed }
+    const origin = await this.context.origin(source).catch(interrupt)
+    if (origin?.id !== applied.topicId) return NO_CHECKPOINT
+    return {
+      applied: { ...applied, ...identity, next: Math.min(applied.next, origin.endOffset), epoch: undefined },
+      committed: Math.min(committed, origin.endOffset),
     }
   }
 
@@ -127,21 +135,12 @@ export class Progress {
   /** Discards the cached checkpoints after a failure, because the last transaction may or may not have committed. */
   invalidate(): void {
     this.known = new WeakMap()
-    this.foreign.clear()
   }
 
   async create(database: Database): Promise<void> {
-    const columns = Object.entries(COLUMNS).map(
-      ([name, schema], at) => `${name} ${database.typeFor(schema, at < KEY_LENGTH)} NOT NULL`,
-    )
-    const key = Object.keys(COLUMNS).slice(0, KEY_LENGTH).join()
-    const sql = `CREATE TABLE IF NOT EXISTS ${tableSql(database, this.table)} (${columns.join(', ')}, PRIMARY KEY (${key}))`
-    await this.withAdvice(async () => {
-      // Another task may be creating the table at the same time.
-      await database.execute(sql).catch(async (error: unknown) => {
-        if ((await database.target(this.table)) === null) throw error
-      })
-    })
+    const fields = Object.entries(COLUMNS).map(([name, schema]) => ({ name, schema, of: () => null }))
+    const layout = { fields, keyLength: KEY_LENGTH, isDeletion: false, isChangeEvent: false }
+    await this.withAdvice(() => this.tables.change(database, { kind: 'create', table: this.table, layout }))
     this.invalidate()
   }
 
@@ -369,8 +368,10 @@ export class Progress {
         if (checkpoint.committed === 0 && lastReset !== applied.lastReset) continue
         // After a restore, offsets may be reused for different records, so discard the stored offset.
         const next = applied.restores === restores ? applied.next : 0
-        if (applied.topicId === topicId) found = { ...checkpoint, applied: { ...applied, restores, lastReset, next } }
-        else this.foreign.set(source, checkpoint)
+        found =
+          applied.topicId === topicId
+            ? { ...checkpoint, applied: { ...applied, restores, lastReset, next } }
+            : checkpoint
       }
     return found
   }

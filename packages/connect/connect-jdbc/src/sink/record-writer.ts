@@ -9,6 +9,8 @@ import {
 import {
   type Constraints,
   type Database,
+  interrupt,
+  Interruption,
   inTransaction,
   RefusedError,
   SetupError,
@@ -20,12 +22,12 @@ import { type ChangeEvent, changeEvent, isRepaired } from './change-event.ts'
 import { type Change, ChangeWriter, RolledBackByRejection } from './change-writer.ts'
 import { type ChangeRecords, joinAcross, joinKeyChanges, type ParsedRecord } from './key-changes.ts'
 import { type Layout, Layouts } from './layout.ts'
-import type { Checkpoints, Progress } from './progress.ts'
+import type { Checkpoints, Progress, SinkDeps } from './progress.ts'
 import type { SinkConfig, SinkSettings } from './sink-config.ts'
 import { type CopyDefinition, type KeyBinding, SourceKeys } from './source-keys.ts'
 import type { TableNames } from './table-names.ts'
 import type { TableTopics } from './table-topics.ts'
-import { type TableChange, Tables } from './tables.ts'
+import type { TableChange, Tables } from './tables.ts'
 import { NeedsChange, Target } from './target.ts'
 import { WriteOrder } from './write-order.ts'
 
@@ -50,16 +52,11 @@ interface Batch {
   triesSingly: boolean
 }
 
-export interface WriterDeps {
-  readonly session: Session
-  readonly context: SinkContext<SinkConfig>
+export interface WriterDeps extends SinkDeps {
   readonly progress: Progress | null
   readonly names: TableNames
   readonly topics: TableTopics
 }
-
-/** Carries a non-database error out of the transaction, which is rolled back. */
-class Interruption extends SetupError {}
 
 /** Thrown to abort the transaction, so that a step can run outside of it. */
 class OutOfTransactionStep extends SetupError {
@@ -88,7 +85,7 @@ export class RecordWriter {
   private readonly deleted = new WeakMap<TopicPartition, number>()
   private duplicates = 0
 
-  constructor(settings: SinkSettings, { session, context, progress, names, topics }: WriterDeps) {
+  constructor(settings: SinkSettings, { session, tables, context, progress, names, topics }: WriterDeps) {
     this.settings = settings
     this.session = session
     this.context = context
@@ -96,7 +93,7 @@ export class RecordWriter {
     this.names = names
     this.topics = topics
     this.layouts = new Layouts(settings)
-    this.tables = new Tables(settings, session, context.log)
+    this.tables = tables
   }
 
   /**
@@ -198,7 +195,6 @@ export class RecordWriter {
     for (;;)
       try {
         await this.progress?.load(database, batch.sources)
-        await this.progress?.inherit().catch(topicNotDescribed)
         const tracksProgress = this.progress?.hasCheckpoint(batch.sources) === true
         const { notes, duplicates } = await inTransaction(database, () => this.write(database, batch, tracksProgress))
         this.reportDuplicates(duplicates)
@@ -247,7 +243,8 @@ export class RecordWriter {
     })
     await (batch.isSuspect ? writer.isolateRejected(changes) : writer.write(changes))
     await this.checkTruncated(database, changes)
-    await this.checkOwnership()
+    // After a process pause, another task may have stored newer values. From here on, the locks make a new owner wait.
+    await this.context.certainty().catch(interrupt)
     return { notes, duplicates: batch.steps.length - fresh.length + writer.duplicates }
   }
 
@@ -295,7 +292,7 @@ export class RecordWriter {
       log: this.context.log,
       columnName: (field) => this.tables.columnName(field),
       orderProblem: async ({ source: { topic } }) => {
-        const { partitions } = await this.context.topic(topic).catch(topicNotDescribed)
+        const { partitions } = await this.context.topic(topic).catch(interrupt)
         if (partitions > 1) return `the topic ${topic} has ${partitions} partitions`
         const other = await this.topics.otherTopic(database, table, topic)
         return other && `it also has the rows of ${other}`
@@ -342,16 +339,6 @@ export class RecordWriter {
     })
   }
 
-  /**
-   * Confirms that the task still owns its partitions: after a process pause, another task may have stored newer values.
-   * From here until the commit, the transaction's locks make any new owner wait.
-   */
-  private async checkOwnership(): Promise<void> {
-    await this.context.certainty().catch((cause: unknown) => {
-      throw new Interruption('The task has lost its partitions.', { cause })
-    })
-  }
-
   private async withRetries<T>(step: (database: Database) => Promise<T>): Promise<T> {
     const { signal } = this.context
     let hasFailed = false
@@ -367,26 +354,20 @@ export class RecordWriter {
   /** Reports the record as rejected if the error is the record's fault. Any other error is thrown. */
   private async rejectOrThrow(change: ChangeRecords, error: unknown): Promise<void> {
     if (error instanceof RefusedError) return this.reject(change, error)
-    throw error instanceof SetupError ? error : new Interruption((error as Error).message, { cause: error })
+    throw error instanceof SetupError ? error : interrupt(error)
   }
 
   /** Rejects a change. For a key change, neither event is applied, so both go to the dead letter queue. */
   private async reject({ record, left }: ChangeRecords, error: Error): Promise<void> {
     if (left !== undefined) await this.reject({ record: left }, error)
     if (this.rejected.has(record)) return
-    await this.context.reject(record, error).catch((cause: unknown) => {
-      throw new Interruption('A record was rejected.', { cause })
-    })
+    await this.context.reject(record, error).catch(interrupt)
     this.rejected.add(record)
   }
 }
 
 function sharedTableProblem(table: TableName, topic: string, other: string): string {
   return `A truncate event in ${topic} would delete the rows that ${other} has in the table ${plainName(table)}. Give each topic its own table, or set truncate.shared.tables=true.`
-}
-
-function topicNotDescribed(cause: unknown): never {
-  throw new Interruption('The cluster did not describe a topic.', { cause })
 }
 
 function isRouted(step: ParsedRecord): step is Routed {

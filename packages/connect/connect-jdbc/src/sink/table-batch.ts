@@ -156,8 +156,6 @@ export function overwrites(later: Row, earlier: Row): boolean {
 /** Returns the later row, with its missing values filled in from the earlier row. */
 export function mergeRows(earlier: Row, later: Row): Row {
   if (earlier.columns === later.columns && !isPartial(later)) return later
-  if (earlier.columns === later.columns)
-    return { ...later, values: later.values.map((value, at) => (value === undefined ? earlier.values[at] : value)) }
   const values = new Map(earlier.columns.map((column, at) => [column.name, { column, value: earlier.values[at] }]))
   for (const [at, column] of later.columns.entries())
     if (later.values[at] !== undefined || !values.has(column.name))

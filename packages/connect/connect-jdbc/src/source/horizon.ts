@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Database, type Selection, SetupError } from '../database/database.ts'
 import type { OpenTransaction } from '../database/open-transactions.ts'
 import { isTimestampMode, type SourceConfig } from './source-config.ts'
-import type { TransactionWaits, Wait } from './transaction-waits.ts'
+import type { TransactionWaits } from './transaction-waits.ts'
 
 /** How long a transaction may delay rows before the status warns about it. */
 const LONG_MS = 60_000
@@ -10,7 +10,7 @@ const LONG_MS = 60_000
 interface Known {
   /** The value below which the transaction has no rows, or null if that is unknown. */
   readonly floor: bigint | null
-  readonly wait: Wait
+  readonly sinceMs: number
 }
 
 /**
@@ -50,8 +50,8 @@ export class Horizon {
     this.previous = current
     let horizon: bigint | null = current
     for (const { id, name } of open) {
-      const { floor, wait } = this.known.get(id) as Known
-      const isLong = Date.now() - wait.sinceMs > LONG_MS
+      const { floor, sinceMs } = this.known.get(id) as Known
+      const isLong = Date.now() - sinceMs > LONG_MS
       if (horizon !== null && (floor === null || floor < horizon)) {
         horizon = floor
         this.note = `${isLong ? 'warning: ' : ''}newer rows wait for ${name} to end`
@@ -62,14 +62,14 @@ export class Horizon {
 
   private discover({ id, ageMs, isRecovered }: OpenTransaction, current: bigint): Known {
     const start = this.isTime && ageMs !== null ? current - BigInt(ageMs) : null
-    return { floor: isRecovered ? null : (start ?? this.previous), wait: this.waits.get(id) as Wait }
+    return { floor: isRecovered ? null : (start ?? this.previous), sinceMs: this.waits.sinceMs.get(id) as number }
   }
 
   /** Returns the transactions that are open now, except new ones that end within a moment. */
   private async lasting(database: Database): Promise<readonly OpenTransaction[]> {
     let open = await this.list(database)
     for (const ms of this.waits.pausesMs) {
-      if (open.every(({ id }) => this.waits.get(id) !== undefined)) break
+      if (open.every(({ id }) => this.waits.sinceMs.has(id))) break
       await sleep(ms)
       const left = new Set((await this.list(database)).map(({ id }) => id))
       open = open.filter(({ id }) => left.has(id))

@@ -1,4 +1,4 @@
-import { EXACT_TYPES, narrowInteger, type SourceContext, type SourceMap } from '@millrace/connect'
+import { EXACT_TYPES, narrowInteger, type SourceContext, type SourceMap, type SourcePosition } from '@millrace/connect'
 import { isTable, type Selection } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import type { Instant } from '../times.ts'
@@ -51,13 +51,7 @@ export function parsePosition(offset: SourceMap): Position {
 }
 
 /** Throws if a user-supplied offset is not in the connector's format. */
-export function checkPosition({
-  sourcePartition,
-  sourceOffset,
-}: {
-  sourcePartition: SourceMap
-  sourceOffset: SourceMap
-}): void {
+export function checkPosition({ sourcePartition, sourceOffset }: SourcePosition): void {
   const { table, query, start } = sourcePartition
   if (EXACT_TYPES in sourcePartition) return
   if (typeof table !== 'string' && query !== 'query' && start !== FIRST_START['start'])

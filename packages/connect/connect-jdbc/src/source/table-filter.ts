@@ -60,10 +60,7 @@ function tableFilter(database: Database, config: SourceConfig): (table: TableNam
 }
 
 function likePattern(pattern: string): RegExp {
-  const text = pattern
-    .replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&')
-    .replaceAll('%', '.*')
-    .replaceAll('_', '.')
+  const text = pattern.replaceAll(/./gs, (one) => (one === '%' ? '.*' : one === '_' ? '.' : RegExp.escape(one)))
   return new RegExp(`^${text}$`)
 }
 

@@ -263,12 +263,7 @@ export class TableReader {
   private async *records(
     pages: AsyncIterable<readonly (readonly ReadValue[])[]>,
     toData: RowSchema,
-    {
-      columns,
-      offsetColumns,
-      moved,
-      database,
-    }: Version & { readonly moved: readonly SourcePosition[]; database: Database },
+    { columns, offsetColumns, moved, database }: Version & { moved: readonly SourcePosition[]; database: Database },
   ): AsyncGenerator<readonly (SourceRecord | SourcePosition)[]> {
     if (moved.length > 0) yield moved
     const checked = this.landmarks

@@ -5,15 +5,12 @@ import type { SourceConfig } from './source-config.ts'
 /** The pauses in which short transactions can end, so that they do not delay rows by a whole poll interval. */
 const PAUSES_MS = [5, 20]
 
-export interface Wait {
-  readonly sinceMs: number
-}
-
 /** The waits for open transactions. All tables of a task share them, so that each transaction is waited for once. */
 export class TransactionWaits {
   /** Empty if pausing for every table would delay rows longer than the next poll does. */
   readonly pausesMs: readonly number[]
-  private waits = new Map<string, Wait>()
+  /** When each open transaction began, by its ID. */
+  sinceMs: ReadonlyMap<string, number> = new Map()
 
   constructor(context: SourceContext<SourceConfig>, tableCount: number) {
     const othersMs = (tableCount - 1) * PAUSES_MS.reduce((sum, ms) => sum + ms)
@@ -22,15 +19,7 @@ export class TransactionWaits {
 
   /** Starts the waits for these transactions, and forgets all others. */
   update(open: readonly OpenTransaction[]): void {
-    this.waits = new Map(open.map((one) => [one.id, this.waits.get(one.id) ?? startWait(one)]))
+    const startMs = ({ isRecovered, ageMs }: OpenTransaction): number => Date.now() - (isRecovered ? 0 : (ageMs ?? 0))
+    this.sinceMs = new Map(open.map((one) => [one.id, this.sinceMs.get(one.id) ?? startMs(one)]))
   }
-
-  get(id: string): Wait | undefined {
-    return this.waits.get(id)
-  }
-}
-
-function startWait(transaction: OpenTransaction): Wait {
-  const ageMs = transaction.isRecovered ? 0 : (transaction.ageMs ?? 0)
-  return { sinceMs: Date.now() - ageMs }
 }

@@ -1,4 +1,5 @@
 import { setTimeout } from 'node:timers/promises'
+import { toChunks } from '@millrace/base'
 import { AuthorizationError, type Client, type NewOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
 import { GROUPS_WITH_OFFSETS, hasHadMembers, TargetOffsets, findShareGroups, unlistedGroups } from '../follow/groups.ts'
@@ -63,14 +64,9 @@ export async function failBack(
   const quiet = promoted.length === 0 ? null : sleep(quietMs)
   const back = new Failback({ source, target, readers, onRecords })
   for (const [{ name }, problem] of orphans) back.problems.push(`${name}: ${problem}`)
-  back.problems.push(
-    ...(await unfenceSource(
-      source,
-      topics.filter((topic) => !orphans.has(topic)),
-    )),
-  )
-  for (let from = 0; from < ends.length; from += CONCURRENCY)
-    await Promise.all(ends.slice(from, from + CONCURRENCY).map((moved) => back.copyPartitionBack(moved)))
+  const withSource = topics.filter((topic) => !orphans.has(topic))
+  back.problems.push(...(await unfenceSource(source, withSource)))
+  for (const some of toChunks(ends, CONCURRENCY)) await Promise.all(some.map((moved) => back.copyPartitionBack(moved)))
   await quiet
   await back.findProducers(promoted)
   await back.copyGroupsBack(topics)

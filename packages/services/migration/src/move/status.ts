@@ -111,7 +111,7 @@ export async function groupProgress(
   topics: readonly MovedTopic[],
 ): Promise<readonly GroupProgress[]> {
   // Read the group states before the offsets, so that the offsets of a group without members are final.
-  const groups = await groupsWithStates(source)
+  const groups = await copyableGroups(source)
   const ids = groups.map(({ groupId }) => groupId)
   const [theirs, own] = await Promise.all([
     outcomes(source.admin.groups.markedOffsets(ids)),
@@ -149,11 +149,4 @@ function groupState(
   if (there.isPending || (own?.isPending !== true && there.offset > (own?.offset ?? -1))) return 'further at the source'
   if (own !== undefined && isOwn(own)) return 'moved'
   return here.follows(topicPartition) && there.offset < (own?.offset ?? -1) ? 'set back at the source' : 'ready'
-}
-
-/** Lists the source's groups with their states, which Kafka before 2.6 omits from its listing. */
-async function groupsWithStates(source: Client): Promise<readonly Pick<GroupListing, 'groupId' | 'state'>[]> {
-  const groups = await copyableGroups(source)
-  if (groups.every(({ state }) => state !== '')) return groups
-  return source.admin.groups.describe(groups.map(({ groupId }) => groupId))
 }
