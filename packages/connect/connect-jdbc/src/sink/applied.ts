@@ -29,7 +29,7 @@ export interface Applied {
   /** The `rowNumber` of the last change at `position` that was read. Absent after the source has gone back before it. */
   readonly row?: number | undefined
   readonly recent: RecentChanges
-  /** Whether the last record was a duplicate delete. Its tombstone has no log position, and must be skipped as well. */
+  /** Whether the last record was a duplicate. Its tombstones have no log position, and must be skipped as well. */
   readonly skipsTombstone: boolean
 }
 

@@ -2,6 +2,7 @@
 // can do permanent harm: a delete cascades to newer rows, a large value is lost, or a constraint is violated. So the
 // sink stores a checkpoint in the same transaction as the rows, and uses it to skip duplicates.
 import {
+  isNewKeyHalf,
   type Schema,
   type SinkContext,
   type SinkRecord,
@@ -32,7 +33,6 @@ import {
   withChange,
   withRecord,
 } from './applied.ts'
-import { isRepaired } from './change-event.ts'
 import { ChangeHistory, MAX_PAGES } from './change-history.ts'
 import type { ParsedRecord } from './key-changes.ts'
 import type { SinkConfig } from './sink-config.ts'
@@ -186,9 +186,9 @@ export class Progress {
         own.applied = withRecord(last, record, last)
         fresh.push(step)
       } else if (event.source === null && event.operation === 'delete' && record.offset === last.next) {
-        // A tombstone belongs to the preceding delete event, unless compaction has removed records between them.
-        // A repairing source can write several, one for each encoding of the key.
-        own.applied = withRecord(last, record, isRepaired(record) ? last : BEGINNING)
+        // A tombstone belongs to the preceding change event, unless compaction has removed records between them.
+        // A source can write several, one for each encoding of the key.
+        own.applied = withRecord(last, record, last)
         if (!last.skipsTombstone) fresh.push(step)
       } else if (
         found !== null &&
@@ -196,7 +196,8 @@ export class Progress {
         (await this.isRepeated(record, found, own.history))
       ) {
         const row = isSentBack(record) ? last.row : undefined
-        own.applied = { ...withRecord(last, record, { skipsTombstone: event.operation === 'delete' }), row }
+        const skipsTombstone = event.operation === 'delete' || isNewKeyHalf(record)
+        own.applied = { ...withRecord(last, record, { skipsTombstone }), row }
       } else if (repeatsLastChange(step, found, last))
         own.applied = { ...withRecord(last, record, BEGINNING), row: rowNumber(step, found, last) }
       else {

@@ -230,6 +230,18 @@ export function describeDuplicates(open: () => Promise<TestDatabase>): void {
       expect(await rowsOf('two_tombstones')).toEqual(categories.expected)
     })
 
+    it('skips a tombstone that follows a repeated key change', async () => {
+      const categories = await create('late_tombstone', [1])
+      categories.move(1, 2)
+      const { records } = categories
+      records.push({ ...(records[2] as RecordToPut), headers: [] })
+      categories.insert(1, null)
+      categories.insert(3, null)
+      await using run = await runSink(jdbcSink, config())
+      await run.put(from(0, [...records, ...records]))
+      expect(await rowsOf('late_tombstone')).toEqual(categories.expected)
+    })
+
     it.each(['creation', 'deletion'])('completes a key change whose %s was stored before a crash', async (half) => {
       const table = `only_${half}`
       const categories = await create(table, [1])
