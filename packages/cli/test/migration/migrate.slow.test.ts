@@ -17,9 +17,10 @@ beforeAll(async () => {
   source = await createTestCluster()
   await source.addApplication({ user: 'mover', kind: 'migration-back', topics: ['*'] })
   from = propertiesFile(await source.addApplication({ user: 'mover', kind: 'migration', topics: ['*'] }))
-  await source.client.admin.acls.create([
-    { principal: 'User:mover', resourceType: 'topic', resourceName: '*', operation: 'alter-configs' },
-  ])
+  if (process.env['MILLRACE_TEST_SECURED'] === '1')
+    await source.client.admin.acls.create([
+      { principal: 'User:mover', resourceType: 'topic', resourceName: '*', operation: 'alter-configs' },
+    ])
   target = await createTestCluster({ http: true, properties: { 'migration.source.config': from } })
 })
 afterAll(async () => {

@@ -1,4 +1,3 @@
-import { createClient } from '@millrace/client'
 import { expect, test } from 'vitest'
 import { copySettings } from '../src/follow/settings.ts'
 import { cutOver, failBack, listProblems, migrationState, movedTopics, moveProgress } from '../src/index.ts'
@@ -94,16 +93,6 @@ test('a promotion that fails at the last moment leaves the source open', async (
     expect.stringContaining('still writes'),
   ])
   await sites.write('source', 'b=accepted')
-})
-
-test('a user who may not fence the source promotes only on request', async () => {
-  await using sites = await Sites.create()
-  await sites.link('copied')
-  await using mover = createClient((await sites.theirs.addApplication({ kind: 'migration', topics: ['*'] })).connection)
-  expect((await cutOver(mover, sites.target, AT_ONCE)).problems).toEqual([
-    expect.stringMatching(/alter-configs.*--without-fence$/s),
-  ])
-  expect(await cutOver(mover, sites.target, { ...AT_ONCE, fencesSource: false })).toMatchObject(PROMOTED)
 })
 
 test('the status reports the records that a source without a fence has received', async () => {

@@ -4,7 +4,7 @@ import { grantCommand } from '@millrace/client/internal'
 import { MemoryLogger } from '@millrace/runtime'
 import type { TestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
-import { failBack, movedTopics, moveProgress, planMove, promote, startMove } from '../src/index.ts'
+import { cutOver, failBack, movedTopics, moveProgress, planMove, promote, startMove } from '../src/index.ts'
 import { errorsIn, ORDERS, smallCluster, sourceFile } from './sites.ts'
 
 const NO_QUIET_PERIOD = { topics: [], quietMs: 0 }
@@ -98,6 +98,27 @@ test('the brokers begin to copy once their file has the right password', async (
     .poll(() => target.advance('1s').then(() => moveProgress(source.client, target.client)))
     .toMatchObject([{ missing: 0 }])
 })
+
+test.for([true, false])(
+  'a promotion waits for the ACL that fences the source, or for a waiver (%s)',
+  async (fences) => {
+    await using source = await securedSource(TO_COPY)
+    const properties = { 'migration.source.config': sourceFile(source.login('mover')) }
+    await using target = await smallCluster({ acls: [], properties })
+    await using mover = createClient(source.login('mover').connection)
+    await startMove(mover, target.client, { topics: ['orders'] })
+    await expect.poll(() => moveProgress(mover, target.client)).toMatchObject([{ missing: 0 }])
+    expect((await cutOver(mover, target.client, { ...NO_QUIET_PERIOD, isDryRun: true })).problems).toEqual([
+      expect.stringMatching(/--allow alter-configs.*--without-fence$/s),
+    ])
+    if (fences)
+      await source.client.admin.acls.create([{ ...OF_SHOP, principal: 'User:mover', operation: 'alter-configs' }])
+    const { promoted } = await cutOver(mover, target.client, { ...NO_QUIET_PERIOD, fencesSource: fences })
+    const [late] = await Promise.allSettled([source.send('orders', [{ value: 'late' }])])
+    expect([promoted, late?.status]).toEqual([['orders'], fences ? 'rejected' : 'fulfilled'])
+    await target.send('orders', [{ value: 'new' }])
+  },
+)
 
 test('a promotion can be told to proceed without the ACLs, and says that they are missing', async () => {
   await using source = await securedSource(TO_COPY.filter(({ resourceType }) => resourceType !== 'cluster'))
