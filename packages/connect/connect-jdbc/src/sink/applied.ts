@@ -26,7 +26,7 @@ export interface Applied {
   readonly replayEnd?: LogPosition | undefined
   /** The `rowNumber` of the last applied change. */
   readonly appliedRow?: number | undefined
-  /** The `rowNumber` of the last change at `position` that was read. Absent after the source has gone back before it. */
+  /** The `rowNumber` of the last change at `position` that was read. Absent once the source has gone back. */
   readonly row?: number | undefined
   readonly recent: RecentChanges
   /** Whether the last record was a duplicate. Its tombstones have no log position, and must be skipped as well. */
@@ -82,7 +82,7 @@ export function withChange(last: Applied, step: ParsedRecord, found: LogPosition
 
 /**
  * Returns the number of a change without a key among those at its position. Millrace's connectors number the rows of
- * a binlog event, and give each such change in the WAL a position of its own. Otherwise the changes can only be counted.
+ * a binlog event, and give each such change in the WAL a position of its own. Others can only be counted.
  * In the WAL, only inserts share a position.
  */
 export function rowNumber(
