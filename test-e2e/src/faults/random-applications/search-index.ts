@@ -34,6 +34,8 @@ export class SearchIndex {
       'behavior.on.null.values': 'delete',
       transforms: 'row',
       'transforms.row.type': 'ExtractNewRecordState',
+      // The source writes truncate events, which the transform rejects without a mode.
+      'transforms.row.delete.tombstone.handling.mode': 'tombstone',
     })
   }
 
