@@ -32,6 +32,8 @@ interface Found {
   readonly _seq_no?: number
   readonly _primary_term?: number
   readonly error?: unknown
+  /** Describes the error, or that of the whole request. */
+  readonly reason?: string
 }
 
 type Line = readonly [change: Change, text: string]
@@ -40,7 +42,7 @@ const STORED: Outcome = { kind: 'stored' }
 /** Errors caused by a transient state of the index, although their status is 403 or 404. */
 const INDEX_ERRORS = /^(cluster_block|index_not_found|index_closed)/
 /** Errors of a read that last: the user may only write, or an alias has several indices. */
-const UNREADABLE = /security_exception|illegal_argument/
+const UNREADABLE = /security_exception|illegal_argument|^status 4|^no state/
 
 /** Writes changes of different documents with the bulk API. */
 export class BulkWriter {
@@ -55,23 +57,24 @@ export class BulkWriter {
   /**
    * Reads the state of the documents that are changed conditionally. If a request reaches the server late, after a
    * timeout or a process pause, its documents have another state by then, and the server rejects it.
+   *
+   * A missing document has no state, so its change gets the next version instead. The server remembers the version of
+   * a deleted document for `index.gc_deletes`, and reports it in a conflict.
    */
-  async readStates(changes: readonly Change[]): Promise<readonly Change[]> {
+  async readStates(changes: readonly Change[], deletedVersion: (change: Change) => bigint): Promise<readonly Change[]> {
     const reads = changes.filter(({ isConditional }) => isConditional)
     if (reads.length === 0) return changes
-    const docs = reads.map(({ target, id }) => ({ _index: target.name, _id: id, _source: false }))
-    const response = await this.server.request('POST', '/_mget', JSON.stringify({ docs }))
-    const answers = (response.body as { readonly docs?: readonly Found[] }).docs ?? []
-    const states = new Map(reads.map((change, at) => [change, answers[at] ?? {}]))
+    const answers = await this.read(reads.map(({ target, id }) => ({ _index: target.name, _id: id, _source: false })))
+    const states = new Map(reads.map((change, at) => [change, answers[at]]))
     return changes.map((change) => {
       if (change.isConditional !== true) return change
-      const { found, _seq_no: sequence = -1, _primary_term: term = 0, error } = states.get(change) ?? {}
-      if (found === false) return { ...change, expected: null }
+      const { found, _seq_no: sequence = -1, _primary_term: term = 0, reason = 'no state' } = states.get(change) ?? {}
+      if (found === false)
+        return { ...change, expected: null, version: { number: deletedVersion(change) + 1n, from: 'server' } }
       if (sequence >= 0) return { ...change, expected: { if_seq_no: sequence, if_primary_term: term } }
-      const reason = failureReason(error === undefined ? response : { ...response, body: { error } })
       const text = `the documents of ${change.target.name} cannot be read: ${reason}`
-      if (response.status >= 500 || (error !== undefined && !UNREADABLE.test(reason))) throw new ClusterBusyError(text)
-      this.context.status(`storing records; warning: a delayed request can overwrite newer fields, because ${text}`)
+      if (!UNREADABLE.test(reason)) throw new ClusterBusyError(text)
+      this.context.warn(`a delayed request can overwrite newer fields, because ${text}`)
       return change
     })
   }
@@ -86,13 +89,11 @@ export class BulkWriter {
       .flatMap((change) => (change.origins ?? [change.id]).map((id) => ({ change, id })))
     if (reads.length === 0) return changes
     const docs = reads.map(({ change, id }) => ({ _index: change.target.name, _id: id, _source: change.kept }))
-    const response = await this.server.request('POST', '/_mget', JSON.stringify({ docs }))
-    const found = (response.body as { readonly docs?: readonly Found[] }).docs ?? []
+    const found = await this.read(docs)
     const fields = new Map<Change, Document>()
     for (const [at, { change, id }] of reads.entries()) {
-      const { _source, error } = found[at] ?? { error: response.body }
-      if (error !== undefined) {
-        const reason = failureReason({ ...response, body: { error } })
+      const { _source, reason } = found[at] as Found
+      if (reason !== undefined) {
         const text = `Document ${id} of ${change.target.name} cannot be read: ${reason}`
         throw reason.includes('illegal_argument') ? new Error(text) : new ClusterBusyError(text)
       }
@@ -105,6 +106,13 @@ export class BulkWriter {
     })
   }
 
+  private async read(docs: readonly object[]): Promise<readonly Found[]> {
+    const response = await this.server.request('POST', '/_mget', JSON.stringify({ docs }))
+    const found = (response.body as { readonly docs?: readonly Found[] }).docs
+    if (found === undefined) return docs.map(() => ({ reason: failureReason(response) }))
+    return found.map((one) => (one.error === undefined ? one : { reason: failureReason({ ...response, body: one }) }))
+  }
+
   /**
    * Sends the changes in up to `maxRequests` concurrent bulk requests. Concurrent requests are unordered, so if
    * `maxRequests` is above 1, each change must be for a different document. Errors for individual documents are
@@ -112,10 +120,7 @@ export class BulkWriter {
    */
   async write(changes: readonly Change[], maxRequests: number): Promise<ReadonlyMap<Change, Outcome>> {
     const outcomes = new Map<Change, Outcome>()
-    // No condition can say that a document is missing, so a delete of one is not sent.
-    for (const change of changes)
-      if (change.action === 'delete' && change.expected === null) outcomes.set(change, STORED)
-    const batches = this.splitIntoBatches(changes.filter((change) => !outcomes.has(change)))
+    const batches = this.splitIntoBatches(changes)
     let busy: Error | null = null
     const sendAll = async (): Promise<void> => {
       for (let batch = batches.shift(); batch !== undefined; batch = batches.shift())
@@ -172,9 +177,9 @@ export class BulkWriter {
 }
 
 function formatAction({ target, id, action: wanted, document, version, expected }: Change): string {
-  const action = expected === null ? 'create' : wanted
+  const action = expected === null && wanted === 'update' ? 'index' : wanted
   // Different records can have the same timestamp version, so it must exceed the stored one.
-  const versionType = version?.from === 'timestamps' ? 'external' : 'external_gte'
+  const versionType = version?.from === 'timestamps' || version?.from === 'server' ? 'external' : 'external_gte'
   const metadata = {
     _index: target.name,
     ...(id !== null && { _id: id }),
@@ -208,9 +213,8 @@ function requestOutcome(response: SearchResponse): Outcome {
 
 function toOutcome({ action, target, id, expected }: Change, { status, error }: Item): Outcome {
   if (error === undefined) return STORED
-  if (expected !== undefined && (status === 409 || error.type === 'document_missing_exception'))
-    return { kind: 'changed' }
-  if (status === 409 && action !== 'update')
+  if (expected && (status === 409 || error.type === 'document_missing_exception')) return { kind: 'changed' }
+  if (status === 409 && (action !== 'update' || expected === null))
     return { kind: 'outdated', version: BigInt(/current version \[(\d+)\]/.exec(error.reason)?.[1] ?? 0) }
   const reason = [error.reason, error.caused_by?.reason].filter((part) => part !== undefined).join(': ')
   const text = `document ${id} of ${target.name}: ${error.type}: ${reason}`

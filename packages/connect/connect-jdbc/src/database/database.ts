@@ -108,6 +108,9 @@ export interface Write {
   readonly rows: readonly (readonly SqlValue[])[]
 }
 
+/** For one row. `find` looks for its key, and `deleteOne` deletes one of the rows with its values, including nulls. */
+export type Search = Omit<Write, 'action'> & { readonly action: 'find' | 'deleteOne' }
+
 /** The constraints that make a table sensitive to the order of changes to different rows. */
 export interface Constraints {
   /** Whether a change may read or write any other table, as with triggers and views. */
@@ -164,6 +167,13 @@ export class SetupError extends Error {
   override readonly name = 'SetupError'
 }
 
+/** Carries an error that is not the database's out of a transaction, which is rolled back and not retried. */
+export class Interruption extends SetupError {}
+
+export function interrupt(cause: unknown): never {
+  throw new Interruption((cause as Error).message, { cause })
+}
+
 /** An error caused by one record that does not fit its table. Other records may still succeed. */
 export class RefusedError extends Error {
   override readonly name = 'RefusedError'
@@ -190,10 +200,8 @@ export interface Database {
    * partitions that have rows. An empty partition is omitted, because it also survives a reload of all rows.
    */
   identity(table: TableName): Promise<string | null>
-  /** Whether the table has a row with the given key. `rows` must contain exactly one key. */
-  has(key: Omit<Write, 'action'>): Promise<boolean>
-  /** Deletes one of the rows that have these values, including nulls. Returns false if there is none. */
-  deleteOne(table: TableName, columns: readonly Column[], values: readonly SqlValue[]): Promise<boolean>
+  /** Resolves with whether there was such a row. */
+  search(search: Search): Promise<boolean>
   /** Runs a query for one text column, as a part of the transaction. Returns null if it finds no row. */
   firstValue(sql: string): Promise<string | null>
   /** Deletes all rows, as a part of the transaction. */
@@ -242,6 +250,11 @@ export interface Driver {
 
 export function isTable(selection: Selection): selection is TableName {
   return 'name' in selection
+}
+
+/** Whether an index consists of exactly these columns, in any order. */
+export function hasColumns({ columns }: Index, key: readonly (Column | null)[]): boolean {
+  return columns.length === key.length && key.every((column) => column !== null && columns.includes(column.name))
 }
 
 /** Rethrows a driver error without its statement and rejected row, so that row data does not leak into logs. */

@@ -2,6 +2,7 @@
 // can do permanent harm: a delete cascades to newer rows, a large value is lost, or a constraint is violated. So the
 // sink stores a checkpoint in the same transaction as the rows, and uses it to skip duplicates.
 import {
+  isNewKeyHalf,
   type Schema,
   type SinkContext,
   type SinkRecord,
@@ -9,7 +10,15 @@ import {
   type TopicDescription,
   type TopicPartition,
 } from '@millrace/connect'
-import { type Column, type Database, SetupError, type TableName, tableSql } from '../database/database.ts'
+import {
+  type Column,
+  type Database,
+  interrupt,
+  SetupError,
+  type TableName,
+  tableSql,
+  type Write,
+} from '../database/database.ts'
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
 import {
@@ -19,15 +28,22 @@ import {
   mayBeDuplicate,
   parseApplied,
   repeatsLastChange,
+  rowNumber,
   wasRead,
   withChange,
   withRecord,
 } from './applied.ts'
-import { isRepaired } from './change-event.ts'
 import { ChangeHistory, MAX_PAGES } from './change-history.ts'
 import type { ParsedRecord } from './key-changes.ts'
 import type { SinkConfig } from './sink-config.ts'
 import { isBefore, type LogPosition, parseLogPosition } from './source-position.ts'
+import type { Tables } from './tables.ts'
+
+export interface SinkDeps {
+  readonly session: Session
+  readonly tables: Tables
+  readonly context: SinkContext<SinkConfig>
+}
 
 interface Checkpoint {
   /** The stored progress, or null if the partition has no checkpoint. */
@@ -53,17 +69,17 @@ interface Advancing {
 const INT64: Schema = { type: 'int64' }
 const COLUMNS = { connector: STRING, topic: STRING, topic_partition: INT64, committed_offset: INT64, applied: STRING }
 const KEY_LENGTH = 3
+const VERIFY = 'Run millrace connector verify'
 
 /** Reads and writes the checkpoints in the table that `progress.table` names. */
 export class Progress {
   private readonly table: TableName
   private readonly session: Session
+  private readonly tables: Tables
   private readonly context: SinkContext<SinkConfig>
   /** The columns of the progress table, or null while it does not exist. */
   private columns: readonly Column[] | null = null
   private known = new WeakMap<TopicPartition, Checkpoint>()
-  /** Checkpoints written for a different topic with the same name. They stay here until `inherit` examines them. */
-  private readonly foreign = new Map<TopicPartition, Checkpoint & { readonly applied: Applied }>()
   private readonly topics = new WeakMap<TopicPartition, TopicDescription>()
   private readonly noted = new Map<string, TopicPartition>()
   private readonly unsaved = new Map<TopicPartition, number>()
@@ -74,7 +90,8 @@ export class Progress {
   /** The partitions for which this task has reported that it skips changes older than the history. */
   private readonly unproved = new WeakSet<TopicPartition>()
 
-  constructor(table: TableName, session: Session, context: SinkContext<SinkConfig>) {
+  constructor(table: TableName, { session, tables, context }: SinkDeps) {
+    this.tables = tables
     this.table = table
     this.session = session
     this.context = context
@@ -94,27 +111,20 @@ export class Progress {
   /** Reads the checkpoints of new partitions, outside of a transaction. */
   async load(database: Database, sources: readonly TopicPartition[]): Promise<void> {
     const unknown = sources.filter((source) => !this.known.has(source))
-    if (unknown.length > 0)
-      await this.withAdvice(async () => {
-        this.columns = await database.target(this.table)
-        for (const source of unknown) this.known.set(source, await this.read(database, source))
-      })
+    if (unknown.length > 0) this.columns = await this.withAdvice(() => database.target(this.table))
+    for (const source of unknown)
+      this.known.set(source, await this.inherit(source, await this.withAdvice(() => this.read(database, source))))
   }
 
-  /**
-   * Adopts checkpoints that were written for the original topic before a migration. Such a checkpoint is still valid
-   * for the offsets that the migration copied. This method sends requests to the cluster.
-   */
-  async inherit(): Promise<void> {
-    for (const [source, { applied, committed }] of this.foreign) {
-      const origin = await this.context.origin(source)
-      this.foreign.delete(source)
-      if (origin?.id !== applied.topicId) continue
-      const next = Math.min(applied.next, origin.endOffset)
-      this.known.set(source, {
-        applied: { ...applied, ...this.identity(source), next, epoch: undefined },
-        committed: Math.min(committed, origin.endOffset),
-      })
+  /** A checkpoint of another topic with the same name is valid only for the offsets that a migration has copied. */
+  private async inherit(source: TopicPartition, { applied, committed }: Checkpoint): Promise<Checkpoint> {
+    const identity = this.identity(source)
+    if (applied === null || applied.topicId === identity.topicId) return { applied, committed }
+    const origin = await this.context.origin(source).catch(interrupt)
+    if (origin?.id !== applied.topicId) return NO_CHECKPOINT
+    return {
+      applied: { ...applied, ...identity, next: Math.min(applied.next, origin.endOffset), epoch: undefined },
+      committed: Math.min(committed, origin.endOffset),
     }
   }
 
@@ -125,22 +135,35 @@ export class Progress {
   /** Discards the cached checkpoints after a failure, because the last transaction may or may not have committed. */
   invalidate(): void {
     this.known = new WeakMap()
-    this.foreign.clear()
   }
 
   async create(database: Database): Promise<void> {
-    const columns = Object.entries(COLUMNS).map(
-      ([name, schema], at) => `${name} ${database.typeFor(schema, at < KEY_LENGTH)} NOT NULL`,
-    )
-    const key = Object.keys(COLUMNS).slice(0, KEY_LENGTH).join()
-    const sql = `CREATE TABLE IF NOT EXISTS ${tableSql(database, this.table)} (${columns.join(', ')}, PRIMARY KEY (${key}))`
-    await this.withAdvice(async () => {
-      // Another task may be creating the table at the same time.
-      await database.execute(sql).catch(async (error: unknown) => {
-        if ((await database.target(this.table)) === null) throw error
-      })
-    })
+    const fields = Object.entries(COLUMNS).map(([name, schema]) => ({ name, schema, of: () => null }))
+    const layout = { fields, keyLength: KEY_LENGTH, isDeletion: false, isChangeEvent: false }
+    await this.withAdvice(() => this.tables.change(database, { kind: 'create', table: this.table, layout }))
     this.invalidate()
+  }
+
+  /** Writes a row that is no checkpoint, outside of a transaction. */
+  async writeRow(database: Database, place: TopicPartition, values: readonly [number, string]): Promise<void> {
+    if ((await this.withAdvice(() => database.target(this.table))) === null) await this.create(database)
+    await this.withAdvice(async () => {
+      this.columns = await database.target(this.table)
+      await this.upsert(database, [[...this.rowKey(place), ...values]])
+    })
+  }
+
+  /** Selects a value from this connector's rows about a topic, or from all rows. Null if there is none. */
+  async select(database: Database, [value, condition]: readonly [string, string], of?: TopicPartition) {
+    this.columns ??= await database.target(this.table)
+    if (this.columns === null) return null
+    const from = of ? `${this.rowsSql(database, of)} AND` : `FROM ${tableSql(database, this.table)} WHERE`
+    return database.firstValue(`SELECT ${value} ${from} ${condition} LIMIT 1`)
+  }
+
+  private upsert(database: Database, rows: Write['rows']): Promise<void> {
+    const { table, columns } = this
+    return database.write([{ action: 'upsert', table, columns: columns ?? [], keyLength: KEY_LENGTH, rows }])
   }
 
   /** Filters out the records that were already applied, and writes the new checkpoints in the open transaction. */
@@ -163,21 +186,22 @@ export class Progress {
         own.applied = withRecord(last, record, last)
         fresh.push(step)
       } else if (event.source === null && event.operation === 'delete' && record.offset === last.next) {
-        // A tombstone belongs to the preceding delete event, unless compaction has removed records between them.
-        // A repairing source can write several, one for each encoding of the key.
-        own.applied = withRecord(last, record, isRepaired(record) ? last : BEGINNING)
+        // A tombstone belongs to the preceding change event, unless compaction has removed records between them.
+        // A source can write several, one for each encoding of the key.
+        own.applied = withRecord(last, record, last)
         if (!last.skipsTombstone) fresh.push(step)
       } else if (
         found !== null &&
         isBefore(found, last.position) &&
         (await this.isRepeated(record, found, own.history))
       ) {
-        const repeats = isSentBack(record) ? last.repeats : (last.ties ?? 0) + 1
-        own.applied = { ...withRecord(last, record, { skipsTombstone: event.operation === 'delete' }), repeats }
+        const row = isSentBack(record) ? last.row : undefined
+        const skipsTombstone = event.operation === 'delete' || isNewKeyHalf(record)
+        own.applied = { ...withRecord(last, record, { skipsTombstone }), row }
       } else if (repeatsLastChange(step, found, last))
-        own.applied = { ...withRecord(last, record, BEGINNING), repeats: (last.repeats ?? 1) - 1 }
+        own.applied = { ...withRecord(last, record, BEGINNING), row: rowNumber(step, found, last) }
       else {
-        own.applied = withChange(last, record, found)
+        own.applied = withChange(last, step, found)
         if (found !== null) own.history.add(step, found, own.applied.position ?? found)
         fresh.push(mayBeDuplicate(step, last, own.applied) ? { ...step, mayBeDuplicate: true } : step)
       }
@@ -190,7 +214,7 @@ export class Progress {
       rows.push([...this.rowKey(source), own.committed, formatApplied(applied)])
       for (const [page, digests] of history.newPages) rows.push([...this.rowKey(pageKey(source, page)), 0, digests])
     }
-    await database.write([{ action: 'upsert', table: this.table, columns: this.columns, keyLength: KEY_LENGTH, rows }])
+    await this.upsert(database, rows)
     return { fresh, notes: checkpoints }
   }
 
@@ -208,10 +232,7 @@ export class Progress {
   private history(database: Database, source: TopicPartition, { recent }: Applied): ChangeHistory {
     return new ChangeHistory(recent, (text, count) => {
       const pages = `BETWEEN ${pageKey(source, count - 1).partition} AND ${pageKey(source, 0).partition}`
-      const from = this.rowsSql(database, source)
-      return database.firstValue(
-        `SELECT applied ${from} AND topic_partition ${pages} AND applied LIKE '%${text}%' LIMIT 1`,
-      )
+      return this.select(database, ['applied', `topic_partition ${pages} AND applied LIKE '%${text}%'`], source)
     })
   }
 
@@ -233,16 +254,11 @@ export class Progress {
       )
     if (mayHaveExpired) {
       this.unproved.add(source)
-      this.context.log.warn({ ...source, offset }, 'skipping changes that are older than the history')
-      this.context.status(
-        `storing records; warning: ${problem}, and is too old to be checked. Such changes are skipped as duplicates. Run millrace connector verify`,
-      )
+      this.context.warn(`${problem}, and is too old to be checked. Such changes are skipped as duplicates. ${VERIFY}`)
       return true
     }
-    if (this.warned.has(source)) return false
+    if (!this.warned.has(source)) this.context.warn(`${problem}, and was applied. ${VERIFY}`)
     this.warned.add(source)
-    this.context.log.warn({ ...source, offset }, 'applying a late change, and those that are repeated after it')
-    this.context.status(`storing records; warning: ${problem}, and was applied. Run millrace connector verify`)
     return false
   }
 
@@ -312,11 +328,10 @@ export class Progress {
    * Such a transaction holds a lock on the checkpoint row, so this method blocks by writing that row, and then rolls
    * back. A SELECT would not work, because it cannot see or lock a row whose insert is uncommitted.
    */
-  private async awaitWriters(database: Database, columns: readonly Column[], source: TopicPartition): Promise<void> {
-    const rows = [[...this.rowKey(source), 0, '']]
+  private async awaitWriters(database: Database, source: TopicPartition): Promise<void> {
     await database.execute(database.begin)
     try {
-      await database.write([{ action: 'upsert', table: this.table, columns, keyLength: KEY_LENGTH, rows }])
+      await this.upsert(database, [[...this.rowKey(source), 0, '']])
     } finally {
       await database.execute('ROLLBACK').catch(() => undefined)
     }
@@ -341,9 +356,8 @@ export class Progress {
   }
 
   private async read(database: Database, source: TopicPartition): Promise<Checkpoint> {
-    const { columns } = this
-    if (columns === null) return NO_CHECKPOINT
-    await this.awaitWriters(database, columns, source)
+    if (this.columns === null) return NO_CHECKPOINT
+    await this.awaitWriters(database, source)
     const sql = `SELECT committed_offset, applied ${this.rowsSql(database, source)} AND topic_partition = ${source.partition}`
     let found = NO_CHECKPOINT
     for await (const page of database.read({ sql, columns: [], pageRows: 2 }))
@@ -355,16 +369,18 @@ export class Progress {
         if (checkpoint.committed === 0 && lastReset !== applied.lastReset) continue
         // After a restore, offsets may be reused for different records, so discard the stored offset.
         const next = applied.restores === restores ? applied.next : 0
-        if (applied.topicId === topicId) found = { ...checkpoint, applied: { ...applied, restores, lastReset, next } }
-        else this.foreign.set(source, checkpoint)
+        found =
+          applied.topicId === topicId
+            ? { ...checkpoint, applied: { ...applied, restores, lastReset, next } }
+            : checkpoint
       }
     return found
   }
 
   /** Runs a step on the progress table. Without that table, a crash would make the sink apply records twice. */
-  private async withAdvice(step: () => Promise<void>): Promise<void> {
+  private async withAdvice<T>(step: () => Promise<T>): Promise<T> {
     try {
-      await step()
+      return await step()
     } catch (error) {
       if (/lost|conflict/.test(this.session.classifyError(error))) throw error
       throw new SetupError(
