@@ -37,7 +37,7 @@ export interface EventOptions {
   readonly source: Schema
   readonly log: Logger
   /** The task's table states, which are told of each truncate event. */
-  readonly states?: Pick<TableStates<unknown>, 'onTruncated' | 'mark' | 'saveWith'>
+  readonly states?: Pick<TableStates, 'onTruncated' | 'mark' | 'saveWith'>
   /**
    * The task context, which decides whether to skip a change that cannot be converted. If there is no context,
    * conversion errors are always thrown.

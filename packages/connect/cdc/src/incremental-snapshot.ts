@@ -100,7 +100,7 @@ interface Window {
   isOpen: boolean
 }
 
-type States = Pick<TableStates<unknown>, 'markId' | 'onRowsRead'>
+type States = Pick<TableStates, 'markId' | 'onRowsRead'>
 
 const IDLE: State = { tables: [], after: null, until: null, isPaused: false }
 const NOTHING: SourceMap = Object.freeze({})
@@ -320,7 +320,7 @@ export class IncrementalSnapshot {
     )
     const marked = added.map((table) => {
       const mark = table.filter === null && table.surrogateKey === null ? this.states?.markId(table.name) : undefined
-      return mark === undefined ? table : { ...table, mark }
+      return mark ? { ...table, mark } : table
     })
     this.state = { ...this.state, tables: [...tables, ...marked] }
     this.log.info({ signal: signal.id, tables: added.map(({ name }) => name) }, 'an incremental snapshot was requested')

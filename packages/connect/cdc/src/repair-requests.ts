@@ -3,7 +3,7 @@ import type { SourceContext, SourcePosition, SourceRemoval } from '@millrace/con
 import type { EventConfig } from './config.ts'
 
 /** The field with the ID of a request in its source partition. */
-export const REQUEST = 'repair_request'
+const REQUEST = 'repair_request'
 
 /** Returns the offset with which `millrace connector verify --repair` reaches a task on any worker. */
 export function repairRequest(config: EventConfig, tables: readonly string[]): SourcePosition {

@@ -1,16 +1,14 @@
 import { errorMessage, pluralize } from '@millrace/base'
 import type { SourceContext, SourcePosition, SourceRemoval, TableComparison } from '@millrace/connect'
 import { type ChunkSource, type DescribedTable, TableLocked } from './chunks.ts'
-import type { EventConfig } from './config.ts'
 import { type ChunkRequest, type ClosedWindow, IncrementalSnapshot, type RowKey } from './incremental-snapshot.ts'
 import { createFilter } from './names.ts'
 import { RepairRequests } from './repair-requests.ts'
+import { type SnapshotConfig, wantsRows } from './snapshots.ts'
 import { leavesSurplus, type Reason, type TableStates } from './table-states.ts'
 
 /** The database's part of a repair. A chunk must reflect all changes that were streamed, or say which it may miss. */
 export interface RepairSource extends Pick<ChunkSource, 'describe' | 'readChunk'> {
-  /** Whether `snapshot.mode` asks for the rows that a table had before it was captured. */
-  readonly wantsRows: boolean
   /** The names of the captured tables. */
   tables(): Promise<readonly string[]>
   /** Returns a predicate that becomes true when streaming has passed the current end of the log. */
@@ -28,19 +26,8 @@ export interface RepairStep {
 }
 
 export interface RepairsDeps {
-  readonly context: Pick<SourceContext<EventConfig>, 'config' | 'log' | 'signal' | 'compare' | 'offsets'>
-  readonly states: Pick<
-    TableStates<unknown>,
-    | 'version'
-    | 'repairable'
-    | 'mark'
-    | 'markId'
-    | 'reasonsOf'
-    | 'onRepaired'
-    | 'onRepairFailed'
-    | 'onRowsRead'
-    | 'setOutdated'
-  >
+  readonly context: Pick<SourceContext<SnapshotConfig>, 'config' | 'log' | 'signal' | 'compare' | 'offsets'>
+  readonly states: TableStates
   readonly source: RepairSource
 }
 
@@ -49,6 +36,7 @@ type Steps<Result = void> = AsyncGenerator<Omit<RepairStep, 'offsets'> | number,
 
 interface Job {
   readonly table: string
+  readonly markId: string
   readonly reasons: readonly Reason[]
 }
 
@@ -59,7 +47,7 @@ interface Pause {
   /** The earliest time of a repair whose only reason is a cascade. */
   readonly cascadeMs: number
   /** The ID of a mark that no further repair can end. */
-  readonly settledId?: string | undefined
+  readonly settledId?: string
 }
 
 const IDLE_MS = 1_000
@@ -100,8 +88,8 @@ export class Repairs {
   private dueMs = 0
   private requestsDueMs = 0
   private progress = ''
-  /** The rows and records that the current repair has compared. */
-  private compared = 0
+  /** The rows and records that the current repair has read. */
+  private readCount = 0
   private readonly pauses = new Map<string, Pause>()
 
   constructor(deps: RepairsDeps) {
@@ -143,6 +131,11 @@ export class Repairs {
     return offsets.length > 0 || states.version !== version ? { offsets } : null
   }
 
+  /** Reports the rows that the connector has written for a `reloaded` table, so that they count for the pace. */
+  onReloaded(rows: number): void {
+    this.readCount += rows
+  }
+
   async close(): Promise<void> {
     this.stopController.abort()
     await this.steps?.return().catch(() => undefined)
@@ -153,12 +146,12 @@ export class Repairs {
     const { states } = this.deps
     const startMs = performance.now()
     for (const [table, { untilMs, cascadeMs }] of pauses)
-      if (Math.max(untilMs, cascadeMs) < startMs && states.markId(table) === undefined) pauses.delete(table)
-    const isCascade = (name: string): boolean => states.reasonsOf(name).join() === 'cascaded'
+      if (Math.max(untilMs, cascadeMs) < startMs && states.markId(table) === '') pauses.delete(table)
+    const isCascade = (name: string): boolean => this.isCascade(name)
     const isDue = (name: string): boolean => {
       const { untilMs = 0, cascadeMs = 0, settledId } = pauses.get(name) ?? {}
       const dueMs = Math.max(untilMs, isCascade(name) ? cascadeMs : 0)
-      return requests.has(name) || (dueMs <= startMs && settledId !== states.markId(name))
+      return requests.has(name) || (dueMs <= startMs && states.reasonsOf(name, settledId).length > 0)
     }
     const table = states.repairable.find(isDue)
     if (table === undefined) {
@@ -172,9 +165,9 @@ export class Repairs {
       ? new Set([...states.repairable.filter(isCascade), ...pauses.keys().filter(isResting)]).size
       : 0
     let pause: Pick<Pause, 'backoffMs' | 'settledId'> = { backoffMs: IDLE_MS }
-    this.compared = 0
+    this.readCount = 0
     try {
-      if (yield* this.repair({ table, reasons: states.reasonsOf(table) })) states.onRepaired(table, markId)
+      if (yield* this.repair({ table, markId, reasons: states.reasonsOf(table) })) states.onRepaired(table, markId)
     } catch (error) {
       this.deps.context.signal.throwIfAborted()
       states.onRepairFailed(table, errorMessage(error))
@@ -183,17 +176,22 @@ export class Repairs {
     }
     const endMs = performance.now()
     const untilMs = endMs + Math.max(pause.backoffMs, PAUSE_FACTOR * (endMs - startMs))
-    const cascadeMs = endMs + (1_000 * sharers * (OVERHEAD_ROWS + this.compared)) / CASCADE_ROWS_PER_SECOND
+    const cascadeMs = endMs + (1_000 * sharers * (OVERHEAD_ROWS + this.readCount)) / CASCADE_ROWS_PER_SECOND
     pauses.set(table, { ...pause, untilMs, cascadeMs })
     this.snapshot.skip()
     this.progress = ''
     ended()
   }
 
+  /** Whether only cascades call for a table's repair, because earlier ones have done all they can for the rest. */
+  private isCascade(table: string): boolean {
+    return this.deps.states.reasonsOf(table, this.pauses.get(table)?.settledId).join() === 'cascaded'
+  }
+
   /** Returns false if the connector finishes the repair. */
   private async *repair(job: Job): Steps<boolean> {
     const { context, source, states } = this.deps
-    const { table, reasons } = job
+    const { table, markId, reasons } = job
     if (!(await source.tables()).includes(table)) return true
     await source.check?.(reasons)
     const described = yield* whenUnlocked(() => source.describe(table))
@@ -209,11 +207,12 @@ export class Repairs {
     // A sink may still have the former key, so that its delete events also remove rows that have the new one.
     const truncates =
       comparison.hasKeylessRows && reasons.includes('rekeyed') && !skipsTruncates && this.wantsMissing(job)
-    if (truncates || (reasons.includes('rekeyed') && surplus > 0)) states.setOutdated(table, true)
-    if (!keepsSurplus) yield* this.deleteSurplus(comparison, described)
+    const hasNewKey = reasons.includes('rekeyed') && !this.isCascade(table)
+    if (truncates || (hasNewKey && surplus > 0)) states.setOutdated(table, markId, true)
+    if (!keepsSurplus) yield* this.deleteSurplus(comparison, described, job)
     if (truncates) yield { window: { path: described.table.path, events: described.events, rows: [], truncates } }
     yield* this.rereadDifferences(comparison, job)
-    states.setOutdated(table, false)
+    states.setOutdated(table, markId, false)
     if (keepsSurplus) throw new KeptRows(SKIPS_TRUNCATES)
     if (foreign > 0)
       throw new KeptRows(
@@ -227,10 +226,9 @@ export class Repairs {
 
   private async *compare(job: Job): Steps<TableComparison> {
     const { context, states } = this.deps
-    const { table, reasons } = job
-    const markId = states.markId(table)
+    const { table, markId, reasons } = job
     const onProgress = (count: number): void => {
-      this.compared = count
+      this.readCount = count
       this.progress = `comparing ${table} with its topic (${count} rows and records read)`
     }
     onProgress(0)
@@ -254,15 +252,14 @@ export class Repairs {
     }
   }
 
-  private async *deleteSurplus(comparison: TableComparison, { table: { path }, events }: DescribedTable): Steps {
-    const name = path.join('.')
+  private async *deleteSurplus(comparison: TableComparison, { table, events }: DescribedTable, job: Job): Steps {
     let count = 0
     for await (const surplus of comparison.surplusKeys()) {
-      this.progress = `deleting surplus keys of ${name} (${(count += surplus.length)} of ${comparison.counts.surplus})`
+      this.progress = `deleting surplus keys of ${job.table} (${(count += surplus.length)} of ${comparison.counts.surplus})`
       // The key can also have changed during a gap in the log.
       if (surplus.some(({ value }) => Object.keys(value as object).length !== events.keyColumns.length))
-        this.deps.states.setOutdated(name, true)
-      yield { window: { path, events, rows: [], surplus } }
+        this.deps.states.setOutdated(job.table, job.markId, true)
+      yield { window: { path: table.path, events, rows: [], surplus } }
     }
   }
 
@@ -289,10 +286,10 @@ export class Repairs {
 
   /** Whether the configuration asks for the rows that the topic lacks. */
   private wantsMissing({ table, reasons }: Job): boolean {
-    const { context, source } = this.deps
+    const { config } = this.deps.context
     if (reasons.includes('requested')) return true
-    const isChosen = createFilter(context.config['snapshot.include.collection.list'], [])(table)
-    return isChosen && (source.wantsRows || reasons.includes('unread') || reasons.includes('rekeyed'))
+    const isChosen = createFilter(config['snapshot.include.collection.list'], [])(table)
+    return isChosen && (wantsRows(config) || reasons.includes('unread') || reasons.includes('rekeyed'))
   }
 
   /** Reads the rows with these keys, or all rows. */

@@ -5,9 +5,6 @@ import type { Ancestry } from './ancestry.ts'
 import { compilePattern, tableOf } from './names.ts'
 import { TableRecords } from './table-records.ts'
 
-/** The field of the source partition that stores the column rules. */
-export const RULES = 'column_rules'
-
 /** The patterns of each rule, by a digest of its key, because a key can contain a salt. */
 type Rules = Readonly<Record<string, string>>
 
@@ -17,7 +14,7 @@ export class RuleChanges {
   private readonly rules: Rules
 
   constructor(server: string, properties: Properties) {
-    this.records = new TableRecords(server, RULES)
+    this.records = new TableRecords(server, 'column_rules')
     const lists = Object.entries(properties).filter(
       ([key, list]) => (isRule(key) || /^column\.(?:in|ex)clude\.list$/.test(key)) && list.trim() !== '',
     )

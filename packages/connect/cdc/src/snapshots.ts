@@ -4,6 +4,14 @@ import { type EventConfig, SELECT_OVERRIDES } from './config.ts'
 import { createFilter, compileMatchIndex } from './names.ts'
 import type { Row, SourceItem, Table } from './types.ts'
 
+/** Each connector defines its own snapshot modes. */
+export type SnapshotConfig = EventConfig & { readonly 'snapshot.mode': string }
+
+/** Whether `snapshot.mode` asks for the rows that a table had before it was captured. */
+export function wantsRows({ 'snapshot.mode': mode }: SnapshotConfig): boolean {
+  return !['no_data', 'schema_only', 'recovery', 'schema_only_recovery', 'never'].includes(mode)
+}
+
 /** The FROM expression that replaces the table in a snapshot; null without an override. */
 export function selectOverride(properties: Properties, path: Table['path']): string | null {
   const select = properties[SELECT_OVERRIDES + path.join('.')]

@@ -31,7 +31,7 @@ export interface EventSettings {
   readonly config: EventConfig
   readonly source: Schema
   readonly signals: SignalTable
-  readonly states: Pick<TableStates<unknown>, 'onTruncated'> | undefined
+  readonly states: Pick<TableStates, 'onTruncated'> | undefined
   readonly rules: ColumnRules
   readonly includesColumn: Pattern
   readonly excludesColumn: Pattern
@@ -98,7 +98,7 @@ export class TableEvents {
     ])
   }
 
-  /** The records of a change, in order: none if it is skipped, and three if the key has changed. */
+  /** The records of a change, in order: none if it is skipped, and at least three if the key has changed. */
   records(change: Change): readonly SourceRecord[] {
     const { operation, before, after } = change
     if (operation === 't') return this.truncation(change)
@@ -221,13 +221,20 @@ export class TableEvents {
     return records
   }
 
-  private deletion(key: Data, change: Change, otherKeys = this.otherKeys): readonly SourceRecord[] {
+  private deletion(key: Data, change: Change): readonly SourceRecord[] {
     if (!this.settings.hasTombstones || key === NOTHING) return this.event('d', key, change)
-    const early = { ...change, sourceOffset: change.previousOffset, endsTransaction: false }
+    const early = earlyPart(change)
     const records = this.event('d', key, early)
-    const others = otherKeys.length === 0 ? [] : equivalentKeys(key, otherKeys)
-    const tombstones = others.map((other) => this.record(other, NOTHING, early))
-    return records.length === 0 ? [] : [...records, ...tombstones, this.record(key, NOTHING, change)]
+    return records.length === 0
+      ? []
+      : [...records, ...this.otherTombstones(key, early), this.record(key, NOTHING, change)]
+  }
+
+  /** The tombstones that let compaction remove a row from under the other forms of its key. */
+  private otherTombstones(key: Data, change: Change): readonly SourceRecord[] {
+    const { otherKeys, settings } = this
+    if (otherKeys.length === 0 || !settings.hasTombstones || settings.skipped.has('d')) return []
+    return equivalentKeys(key, otherKeys).map((other) => this.record(other, NOTHING, change))
   }
 
   /**
@@ -235,16 +242,21 @@ export class TableEvents {
    * carries the new key in a header, and the create carries the old key.
    */
   private primaryKeyUpdate(oldKey: Data, newKey: Data, change: Change): readonly SourceRecord[] {
-    const first = { ...change, sourceOffset: change.previousOffset, endsTransaction: false, after: null }
+    const early = earlyPart(change)
     const withHeader = (key: string, data: Data) => (record: SourceRecord) => {
       const headers: readonly Header[] = [{ key, ...data }]
       return { ...record, headers }
     }
-    return [
-      // Sinks join exactly these three records into one update, and a further tombstone would delete the row.
-      ...this.deletion(oldKey, first, []).map(withHeader('__debezium.newkey', newKey)),
-      ...this.event('c', newKey, { ...change, before: null }).map(withHeader('__debezium.oldkey', oldKey)),
+    const deleted = this.event('d', oldKey, { ...early, after: null })
+    const tombstone = deleted.length > 0 && this.settings.hasTombstones ? [this.record(oldKey, NOTHING, early)] : []
+    const records = [
+      ...[...deleted, ...tombstone].map(withHeader('__debezium.newkey', newKey)),
+      ...this.event('c', newKey, { ...early, before: null }).map(withHeader('__debezium.oldkey', oldKey)),
+      // Sinks join exactly those three records into one update, so a tombstone among them would delete the row.
+      ...this.otherTombstones(oldKey, early),
     ]
+    const { sourceOffset, endsTransaction = false } = change
+    return records.map((record) => (record === records.at(-1) ? { ...record, sourceOffset, endsTransaction } : record))
   }
 
   private event(operation: Operation, key: Data, change: Change): readonly SourceRecord[] {
@@ -273,6 +285,11 @@ export class TableEvents {
     const { sourcePartition, sourceOffset, endsTransaction = false } = change
     return { topic: this.topic, key, value, sourcePartition, sourceOffset, endsTransaction }
   }
+}
+
+/** Only the last record of a change has its offset, so that a restart repeats an incomplete change. */
+function earlyPart(change: Change): Change {
+  return { ...change, sourceOffset: change.previousOffset, endsTransaction: false }
 }
 
 function toFields(captured: readonly CapturedColumn[]): { readonly name: string; readonly schema: Schema }[] {

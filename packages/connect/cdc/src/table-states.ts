@@ -1,12 +1,8 @@
 import { randomUUID } from 'node:crypto'
-import { EXACT_TYPES, type Logger, type SourceMap, type SourcePosition, type SourceRemoval } from '@millrace/connect'
-import { KEYED } from './key-schemas.ts'
-import { PROTECTED } from './protected-columns.ts'
-import { NAMED } from './topic-names.ts'
-import type { EventConfig } from './config.ts'
+import type { Logger, SourceMap, SourcePosition, SourceRemoval } from '@millrace/connect'
 import { compilePattern, type Pattern } from './names.ts'
-import { REQUEST } from './repair-requests.ts'
-import { RULES } from './rule-changes.ts'
+import type { SnapshotConfig } from './snapshots.ts'
+import { TableRecords } from './table-records.ts'
 
 /** The offset field that marks an unfinished snapshot as the recovery from a gap in the database's log. */
 export const AFTER_GAP = 'snapshot_after_gap'
@@ -43,31 +39,8 @@ const ONLY_SURPLUS: ReadonlySet<string> = new Set<Reason>(['former', 'partition'
 /** The maximum number of tables in one part of the status. The offsets list all of them. */
 const MAX_NAMES = 50
 
-/** The fields that name the table in a source partition. Users dismiss a mark by deleting its offset. */
-const MARK = 'stale_table'
-const READ = 'read_table'
-
-/** Whether a topic is a whole copy of its table. `since` is null if no read is recorded. */
-export type TableState<Position> =
-  | { readonly kind: 'whole'; readonly since: Position | null }
-  | { readonly kind: 'reading' }
-  | { readonly kind: 'not-whole'; readonly reasons: readonly Reason[] }
-
-/** What `TableStates` needs from its connector. A position is a number or an object that survives JSON. */
-export interface TableStatesOptions<Position> {
-  readonly config: EventConfig & { readonly 'snapshot.mode': string }
-  readonly log: Pick<Logger, 'info' | 'warn'>
-  /** Whether a change at `change` is contained in a read at `read`. */
-  readonly isBefore: (change: Position, read: Position) => boolean
-}
-
-interface Mark {
-  /** Changes with each event, so that a repair clears only the events that preceded its comparison. */
-  readonly id: string
-  readonly reasons: readonly Reason[]
-}
-
-const READING = 'reading'
+/** The reasons why a topic is not whole, each with the ID of its last event. */
+type Mark = Readonly<Partial<Record<Reason, string>>>
 
 /**
  * Records for each table (`schema.table`) whether its topic is a whole copy. A table without a record counts as whole,
@@ -75,59 +48,59 @@ const READING = 'reading'
  *
  * | event | what happens |
  * |---|---|
- * | `mark` | the table is not whole, for one more reason. A read that has already begun does not end that reason |
+ * | `mark` | the table is not whole, for one more reason. A read or repair that has begun does not end that reason |
  * | `beginRead` | the table is being read. This replaces the reasons that a read ends |
- * | `finishRead` | the table is whole since the read's position, unless reasons remain |
+ * | `finishRead`, `forgetRead` | the table is whole, unless reasons remain |
  * | `abandonRead` | the table is not whole, because rows are unread |
  * | `onRowsRead` | a requested incremental snapshot has finished, which ends the reasons that a read ends |
  * | `onTruncated`, `onRepaired` | all reasons end. A read that has begun must still finish |
- *
- * Each table has its own source partitions, so that the offsets of changes do not grow.
  */
-export class TableStates<Position> {
-  /** Increases whenever a state changes. */
-  version = 0
-  private readonly options: TableStatesOptions<Position>
-  private readonly marks = new Map<string, Mark>()
-  private readonly reads = new Map<string, Position | typeof READING>()
-  private readonly unsaved = { [MARK]: new Set<string>(), [READ]: new Set<string>() }
+export class TableStates {
+  private readonly config: SnapshotConfig
+  private readonly log: Pick<Logger, 'info' | 'warn'>
+  /** Users dismiss a mark by deleting its offset. */
+  private readonly marks: TableRecords<Mark>
+  /** Whether each table's last read is unfinished. */
+  private readonly reads: TableRecords<boolean>
   /** Why the last repair of a table has failed. */
   private readonly failures = new Map<string, string>()
-  private readonly server: string
+  private failureChanges = 0
   private readonly isExcluded: Pattern
-  private isRestored = false
 
-  constructor(options: TableStatesOptions<Position>) {
-    this.options = options
-    this.server = options.config['topic.prefix']
-    this.isExcluded = compilePattern(options.config['reread.exclude.list'])
+  constructor({ config, log }: { readonly config: SnapshotConfig; readonly log: TableStates['log'] }) {
+    this.config = config
+    this.log = log
+    this.marks = new TableRecords(config['topic.prefix'], 'stale_table', { encode: encodeMark, decode: decodeMark })
+    this.reads = new TableRecords<boolean>(config['topic.prefix'], 'read_table', {
+      encode: (isReading) => (isReading ? { reading: true } : { read: true }),
+      decode: (offset) => 'reading' in offset,
+    })
+    this.isExcluded = compilePattern(config['reread.exclude.list'])
   }
 
-  /** Whether a source partition stores the state of a table, rather than a position in the log. */
-  static isState(sourcePartition: SourceMap): boolean {
-    return [MARK, READ, REQUEST, NAMED, KEYED, RULES, ...PROTECTED, EXACT_TYPES].some(
-      (field) => field in sourcePartition,
-    )
+  /** Increases whenever a state changes. */
+  get version(): number {
+    return this.marks.version + this.reads.version + this.failureChanges
   }
 
   /** The tables whose read has begun and not finished. After a restart, the connector resumes or abandons each. */
   get reading(): readonly string[] {
-    return [...this.reads].filter(([, read]) => read === READING).map(([table]) => table)
+    return [...this.reads.all.keys()].filter((table) => this.isReading(table))
   }
 
   /** The tables that have a recorded state. */
   get tables(): readonly string[] {
-    return [...new Set([...this.reads.keys(), ...this.marks.keys()])]
+    return [...new Set([...this.reads.all.keys(), ...this.marks.all.keys()])]
   }
 
   /** A suffix for the task status that names the tables that are not whole. It is empty if all are whole. */
   get status(): string {
     const { reading } = this
-    const texts = [...this.marks].flatMap(([table, { reasons }]) => {
-      const problem = this.excuse(table, reasons) ?? this.failures.get(table)
+    const texts = [...this.marks.all.keys()].flatMap((table) => {
+      const problem = this.excuse(table) ?? this.failures.get(table)
       return problem === undefined
         ? { table, key: '' }
-        : reasons.map((reason) => ({ table, key: `${reason} ${problem}` }))
+        : this.reasonsOf(table).map((reason) => ({ table, key: `${reason} ${problem}` }))
     })
     const parts = Array.from(
       Map.groupBy(texts, ({ key }) => key),
@@ -143,121 +116,104 @@ export class TableStates<Position> {
 
   /** The tables whose topics are to be repaired, the longest unchanged mark first. */
   get repairable(): readonly string[] {
-    return [...this.marks]
-      .filter(([table, { reasons }]) => this.reads.get(table) !== READING && this.excuse(table, reasons) === null)
-      .map(([table]) => table)
+    return [...this.marks.all.keys()].filter((table) => !this.isReading(table) && this.excuse(table) === null)
   }
 
-  /** Takes over the committed states. Only the first call has an effect. */
   restore(offsets: readonly SourcePosition[]): void {
-    if (this.isRestored) return
-    this.isRestored = true
-    for (const { sourcePartition, sourceOffset } of offsets) {
-      const { server, [MARK]: marked, [READ]: read } = sourcePartition
-      const { id, reasons, since } = sourceOffset
-      if (server !== this.server) continue
-      if (typeof marked === 'string') this.marks.set(marked, { id: String(id), reasons: parseReasons(reasons) })
-      if (typeof read === 'string')
-        this.reads.set(read, typeof since === 'string' ? (JSON.parse(since) as Position) : READING)
-    }
-    this.version++
+    for (const records of [this.marks, this.reads]) records.restore(offsets)
   }
 
-  of(table: string): TableState<Position> {
-    const [mark, read = null] = [this.marks.get(table), this.reads.get(table)]
-    if (read === READING) return { kind: 'reading' }
-    return mark === undefined ? { kind: 'whole', since: read } : { kind: 'not-whole', reasons: mark.reasons }
-  }
-
-  /** Whether the table's last finished read already contains a change. Such a change must not be applied over it. */
-  isOutdated(table: string, change: Position): boolean {
-    const read = this.reads.get(table)
-    return read !== undefined && read !== READING && this.options.isBefore(change, read)
+  isReading(table: string): boolean {
+    return this.reads.all.get(table) === true
   }
 
   /** Records that a topic is not whole, and logs it. `cause` tells the operator what happened. */
   mark(table: string, reason: Reason, cause?: string): void {
-    const reasons = new Set(this.marks.get(table)?.reasons)
-    if (cause !== undefined || !reasons.has(reason))
-      this.options.log.info({ table, ...(cause !== undefined && { reason: cause }) }, WARNINGS[reason](table))
-    this.setMark(table, { id: randomUUID(), reasons: [...reasons.add(reason)] })
+    const mark = this.marks.all.get(table)
+    if (cause !== undefined || mark?.[reason] === undefined)
+      this.log.info({ table, ...(cause !== undefined && { reason: cause }) }, WARNINGS[reason](table))
+    this.marks.set(table, { ...mark, [reason]: randomUUID() })
   }
 
-  /** Records whether the running repair must read all rows, also after a restart. That is no new event. */
-  setOutdated(table: string, isOutdated: boolean): void {
-    const mark = this.marks.get(table)
-    if (mark === undefined || mark.reasons.includes('outdated') === isOutdated) return
-    const others = mark.reasons.filter((reason) => reason !== 'outdated')
-    const reasons = isOutdated ? [...others, 'outdated' as const] : others
-    this.setMark(table, reasons.length === 0 ? null : { id: mark.id, reasons })
+  /** Records whether the repair of `markId` must read all rows, also after a restart. That is no new event. */
+  setOutdated(table: string, markId: string, isOutdated: boolean): void {
+    const mark = this.marks.all.get(table)
+    if (!isOutdated) this.end(table, markId, (reason) => reason === 'outdated')
+    else if (mark !== undefined) this.marks.set(table, { outdated: String(markId.split(',')[0]), ...mark })
   }
 
   /** Call this before the first row of a read of all rows, and before its truncate event. */
   beginRead(table: string): void {
     this.onRowsRead(table, this.markId(table))
-    this.setRead(table, READING)
+    this.reads.set(table, true)
   }
 
-  /**
-   * Call this with the last rows of a read, or after them. The rows contain all changes before `position`. Pass null
-   * if streaming has already passed those changes: the table then needs no offset of its own. The call has no effect
-   * unless the table is being read. The creation of an empty table counts as a read that begins and finishes.
-   */
-  finishRead(table: string, position: Position | null): void {
-    if (this.reads.get(table) === READING) this.setRead(table, position)
+  /** Call this with the last rows of a read, or after them. The table stays in `tables`. */
+  finishRead(table: string): void {
+    this.reads.set(table, false)
+  }
+
+  /** Ends a read, and removes its record. Reasons stay. */
+  forgetRead(table: string): void {
+    this.reads.set(table, undefined)
   }
 
   abandonRead(table: string): void {
-    if (this.reads.get(table) !== READING) return
-    this.setRead(table, null)
+    if (!this.isReading(table)) return
+    this.forgetRead(table)
     this.mark(table, 'unread')
-  }
-
-  /** Removes the record of a read, because the table is gone or the position has lost its meaning. Reasons stay. */
-  forgetRead(table: string): void {
-    this.setRead(table, null)
   }
 
   /** Called when a topic gets a truncate event. */
   onTruncated(table: string): void {
-    this.setMark(table, null)
+    this.onRepaired(table, this.markId(table))
   }
 
-  reasonsOf(table: string): readonly Reason[] {
-    return this.marks.get(table)?.reasons ?? []
+  /** Returns a table's reasons, or only those with an event after `markId`. */
+  reasonsOf(table: string, markId = ''): readonly Reason[] {
+    const events = Object.entries(this.marks.all.get(table) ?? {})
+    return events.filter(([, id]) => !markId.split(',').includes(id)).map(([reason]) => reason as Reason)
   }
 
-  /** Identifies the table's current reasons. A new event changes it. */
-  markId(table: string): string | undefined {
-    return this.marks.get(table)?.id
+  /** Identifies the events that have marked a table so far. It is empty if the table has no mark. */
+  markId(table: string): string {
+    return Object.values(this.marks.all.get(table) ?? {}).join()
   }
 
-  /** Ends the reasons that a read ends, unless an event has followed `markId`. The read began after that mark. */
+  /** Ends the reasons that a read ends. The read began after `markId`. */
   onRowsRead(table: string, markId: string | undefined): void {
-    const mark = this.marks.get(table)
-    if (mark === undefined || mark.id !== markId) return
-    const reasons = mark.reasons.filter(leavesSurplus)
-    this.setMark(table, reasons.length === 0 ? null : { id: mark.id, reasons })
+    this.end(table, markId, (reason) => !leavesSurplus(reason))
   }
 
-  /** Ends the reasons that a table had when its repair began, unless an event has followed `markId`. */
-  onRepaired(table: string, markId: string | undefined): void {
-    if (this.failures.delete(table)) this.version++
-    if (this.markId(table) === markId) this.setMark(table, null)
+  /** Ends the reasons that a table had when its repair began, after `markId`. */
+  onRepaired(table: string, markId: string): void {
+    if (this.failures.delete(table)) this.failureChanges++
+    this.end(table, markId, () => true)
+  }
+
+  /** Ends the selected reasons, unless they have had an event after `markId`. */
+  private end(table: string, markId: string | undefined, isEnded: (reason: Reason) => boolean): void {
+    const newer = this.reasonsOf(table, markId)
+    const left = Object.entries(this.marks.all.get(table) ?? {}).filter(
+      ([reason]) => newer.includes(reason as Reason) || !isEnded(reason as Reason),
+    )
+    if (left.length === 0) this.failures.delete(table)
+    this.marks.set(table, left.length === 0 ? undefined : Object.fromEntries(left))
   }
 
   /** Makes the status warn about a table until a later repair succeeds. */
   onRepairFailed(table: string, problem: string): void {
-    if (this.failures.get(table) === problem || !this.marks.has(table)) return
-    this.options.log.warn({ table, reason: problem }, 'a topic cannot be repaired')
+    if (this.failures.get(table) === problem || !this.marks.all.has(table)) return
+    this.log.warn({ table, reason: problem }, 'a topic cannot be repaired')
     this.failures.set(table, problem)
-    this.version++
+    this.failureChanges++
   }
 
   /** Returns the setting that keeps a table from being repaired, or null. A requested repair overrides them all. */
-  private excuse(table: string, reasons: readonly Reason[]): string | null {
+  private excuse(table: string): string | null {
+    const reasons = this.reasonsOf(table)
     if (reasons.includes('requested')) return null
-    const { config } = this.options
+    const { config } = this
     const skipped = config['skipped.operations'] ?? []
     const isSkipped = (operation: string): boolean =>
       operation === 't' ? reasons.every((reason) => ONLY_SURPLUS.has(reason)) : 'cur'.includes(operation)
@@ -272,53 +228,27 @@ export class TableStates<Position> {
    * items the states wait, because they would begin a Kafka transaction that nothing ends.
    */
   saveWith<Item>(items: readonly Item[]): readonly (Item | SourcePosition | SourceRemoval)[] {
-    const { [MARK]: marks, [READ]: reads } = this.unsaved
-    if (marks.size + reads.size === 0 || items.length === 0) return items
+    if (items.length === 0) return items
+    const [marks, reads] = [this.marks.takeChanges(), this.reads.takeChanges()]
+    if (marks.length + reads.length === 0) return items
     // A commit can end after any of these, so those that keep a table in the status come first.
-    const changes = [
-      ...[...reads].filter((table) => this.reads.get(table) === READING).map((table) => this.readOffset(table)),
-      ...[...marks].map((table) => this.markOffset(table)),
-      ...[...reads].filter((table) => this.reads.get(table) !== READING).map((table) => this.readOffset(table)),
-    ]
-    marks.clear()
-    reads.clear()
-    return [...changes, ...items]
-  }
-
-  private markOffset(table: string): SourcePosition | SourceRemoval {
-    const [mark, sourcePartition] = [this.marks.get(table), { server: this.server, [MARK]: table }]
-    if (mark === undefined) return { sourcePartition, sourceOffset: null }
-    return { sourcePartition, sourceOffset: { id: mark.id, reasons: mark.reasons.join() } }
-  }
-
-  private readOffset(table: string): SourcePosition | SourceRemoval {
-    const [read, sourcePartition] = [this.reads.get(table), { server: this.server, [READ]: table }]
-    if (read === undefined) return { sourcePartition, sourceOffset: null }
-    return { sourcePartition, sourceOffset: read === READING ? { reading: true } : { since: JSON.stringify(read) } }
-  }
-
-  private setMark(table: string, mark: Mark | null): void {
-    if (!this.marks.delete(table) && mark === null) return
-    if (mark === null) this.failures.delete(table)
-    else this.marks.set(table, mark)
-    this.unsaved[MARK].add(table)
-    this.version++
-  }
-
-  private setRead(table: string, read: Position | typeof READING | null): void {
-    if ((this.reads.get(table) ?? null) === read) return
-    if (read === null) this.reads.delete(table)
-    else this.reads.set(table, read)
-    this.unsaved[READ].add(table)
-    this.version++
+    const { begun = [], ended = [] } = Object.groupBy(reads, ({ sourceOffset }) =>
+      sourceOffset?.['reading'] === true ? 'begun' : 'ended',
+    )
+    return [...begun, ...marks, ...ended, ...items]
   }
 }
 
-/** A reason of another release counts as missed changes, so that the status still names the table. */
-function parseReasons(text: SourceMap[string] | undefined): readonly Reason[] {
-  return String(text)
-    .split(',')
-    .map((reason) => (Object.hasOwn(WARNINGS, reason) ? (reason as Reason) : 'missed'))
+function encodeMark(mark: Mark): SourceMap {
+  return { id: Object.values(mark).join(), reasons: Object.keys(mark).join() }
+}
+
+/** Earlier releases have one ID for all reasons. An unknown reason counts as missed changes. */
+function decodeMark({ id, reasons }: SourceMap): Mark {
+  const [ids, names] = [String(id).split(','), String(reasons).split(',')]
+  return Object.fromEntries(
+    names.map((name, at) => [Object.hasOwn(WARNINGS, name) ? name : 'missed', ids[at] ?? ids[0]]),
+  )
 }
 
 /** Lists table names for the task status. */

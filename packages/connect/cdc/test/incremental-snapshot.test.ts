@@ -131,7 +131,6 @@ describe('an incremental snapshot', () => {
     const states = new TableStates({
       config: { ...parsed({ 'topic.prefix': 'shop' }), 'snapshot.mode': 'initial' },
       log,
-      isBefore: () => false,
     })
     states.mark('public.orders', 'unread')
     const conditions = event === 'a filter' ? [{ 'data-collection': 'public.orders', filter: 'id > 0' }] : []
@@ -140,10 +139,10 @@ describe('an incremental snapshot', () => {
     first.signal({ id: 's', type: 'execute-snapshot', data }, TABLES)
     const rows = new Rows({ 'public.orders': [1, 2, 3] })
     await window(first, rows)
-    expect(states.of('public.orders').kind).toBe('not-whole')
+    expect(states.reasonsOf('public.orders')).toEqual(['unread'])
     if (event === 'a later mark') states.mark('public.orders', 'altered')
     await window(new IncrementalSnapshot(first.progress, log, states), event === 'an error' ? new Rows({}) : rows)
-    expect(states.of('public.orders').kind).toBe(kind)
+    expect(states.status === '' ? 'whole' : 'not-whole').toBe(kind)
   })
 
   it(`ends a warning exactly if it has read all rows since, whatever happens meanwhile (seed ${SEED})`, async () => {
@@ -152,7 +151,6 @@ describe('an incremental snapshot', () => {
     const states = new TableStates({
       config: { ...parsed({ 'topic.prefix': 'shop' }), 'snapshot.mode': 'initial' },
       log,
-      isBefore: () => false,
     })
     let snapshot = new IncrementalSnapshot({}, log, states)
     const ids = [1, 2, 3]

@@ -7,18 +7,17 @@ import { parsed } from './configs.ts'
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const TABLES = ['shop.a', 'shop.b']
 
-function restored(offsets: readonly SourcePosition[] = [], settings: Properties = {}): TableStates<number> {
-  const states = new TableStates<number>({
+function restored(offsets: readonly SourcePosition[] = [], settings: Properties = {}): TableStates {
+  const states = new TableStates({
     config: { ...parsed({ 'topic.prefix': 't', ...settings }), 'snapshot.mode': 'initial' },
     log: { info: () => undefined, warn: () => undefined },
-    isBefore: (change, read) => change < read,
   })
   states.restore(offsets)
   return states
 }
 
 /** Commits the unsaved states one by one, and yields the stored offsets after each. */
-function* commits(states: TableStates<number>, stored: Map<string, SourcePosition>): Generator<SourcePosition[]> {
+function* commits(states: TableStates, stored: Map<string, SourcePosition>): Generator<SourcePosition[]> {
   for (const item of states.saveWith([null])) {
     if (item === null) continue
     const { sourcePartition, sourceOffset } = item
@@ -33,13 +32,12 @@ interface Topic {
   hasExtraRows: boolean
   lacksRows: boolean
   isBeingRead: boolean
-  readAt: number
 }
 
 const isWrong = (topic: Topic): boolean => topic.hasExtraRows || topic.lacksRows || topic.isBeingRead
 
 /** The events that a connector reports, each with its effect on the topic. */
-function eventsOf(states: TableStates<number>, table: string, topic: Topic, now: number): readonly (() => void)[] {
+function eventsOf(states: TableStates, table: string, topic: Topic): readonly (() => void)[] {
   const event = (report: () => void, effect: Partial<Topic>) => (): void => {
     report()
     Object.assign(topic, effect)
@@ -55,8 +53,8 @@ function eventsOf(states: TableStates<number>, table: string, topic: Topic, now:
   return [
     event(mark('former'), { hasExtraRows: true }),
     event(mark('altered'), { lacksRows: true }),
-    event(() => states.beginRead(table), { isBeingRead: true, lacksRows: false, readAt: 0 }),
-    event(() => states.finishRead(table, now), ifReading({ isBeingRead: false, readAt: now })),
+    event(() => states.beginRead(table), { isBeingRead: true, lacksRows: false }),
+    event(() => states.finishRead(table), ifReading({ isBeingRead: false })),
     event(() => states.abandonRead(table), ifReading({ isBeingRead: false, lacksRows: true })),
     event(() => states.onTruncated(table), corrected),
     event(repair(), corrected),
@@ -68,13 +66,13 @@ describe('the states of tables', () => {
   it(`name exactly the wrong topics after random events and restarts (seed ${SEED})`, () => {
     const draw = drawOf(SEED)
     const stored = new Map<string, SourcePosition>()
-    const topics = TABLES.map(() => ({ hasExtraRows: false, lacksRows: false, isBeingRead: false, readAt: 0 }))
+    const topics = TABLES.map(() => ({ hasExtraRows: false, lacksRows: false, isBeingRead: false }))
     let states = restored()
-    for (let now = 1; now <= 1_000 * inject('depth'); now++) {
+    for (let step = 0; step < 1_000 * inject('depth'); step++) {
       const index = draw(0, TABLES.length - 1)
       const [table, topic] = [TABLES[index] as string, topics[index] as Topic]
       const wasWrong = isWrong(topic)
-      const events = eventsOf(states, table, topic, now)
+      const events = eventsOf(states, table, topic)
       events[draw(0, events.length - 1)]?.()
       // No partial commit may hide a table that is wrong both before and after the event.
       const hiding = [...commits(states, stored)].filter((offsets) => !restored(offsets).status.includes(table))
@@ -82,9 +80,6 @@ describe('the states of tables', () => {
       if (draw(0, 3) === 0) states = restored([...stored.values()])
       expect(TABLES.map((name) => states.status.includes(name))).toEqual(topics.map(isWrong))
       expect(states.status === '').toBe(!topics.some(isWrong))
-      expect(states.of(table).kind === 'whole').toBe(!isWrong(topic))
-      const change = draw(0, now)
-      expect(states.isOutdated(table, change)).toBe(change < topic.readAt)
     }
   })
 
@@ -94,9 +89,11 @@ describe('the states of tables', () => {
       sourceOffset: { id: 'one', reasons: 'former,missed' },
     })
     const states = restored([mark('t', 'shop.a'), mark('other', 'shop.b')])
-    expect(states.of('shop.a')).toEqual({ kind: 'not-whole', reasons: ['former', 'missed'] })
-    expect(states.of('shop.b')).toEqual({ kind: 'whole', since: null })
+    expect(states.reasonsOf('shop.a')).toEqual(['former', 'missed'])
+    expect(states.tables).toEqual(['shop.a'])
     expect(states.saveWith(['item'])).toEqual(['item'])
+    states.onRepaired('shop.a', 'one')
+    expect(states.status).toBe('')
   })
 
   it.each<[Properties, Reason, string]>([

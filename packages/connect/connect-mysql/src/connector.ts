@@ -1,13 +1,13 @@
 import { VERSION } from '@millrace/base'
 import {
   capturedNames,
+  checkPosition,
   eventProblems,
   hasEventKey,
   compilePattern,
   hidingRules,
   isChangelog,
   offsetsAfterReset,
-  TableStates,
 } from '@millrace/cdc'
 import { type ConfigContext, type ConfigProblem, problemsOf, type SourceConnector } from '@millrace/connect'
 import { parsePosition } from './binlog/position.ts'
@@ -16,7 +16,6 @@ import { CONFIG, type MySqlConfig } from './config.ts'
 import { Database, DRIVER_KEYS, sslOptions } from './server/connection.ts'
 import { serverProblems } from './server/server-state.ts'
 import { findUnloggedChanges } from './server/unlogged-changes.ts'
-import { storesLists } from './tables/included-tables.ts'
 import { tableFilter } from './tables/table-filter.ts'
 import { MySqlTask } from './task.ts'
 import { MySqlVerifier } from './verify/verifier.ts'
@@ -40,12 +39,7 @@ function connector(name: ConnectorName, aliases: readonly string[]): SourceConne
     hasKey: (key) => hasEventKey(key) || DRIVER_KEYS.includes(key),
     exactlyOnce: () => true,
     endsTransactions: () => true,
-    checkPosition({ sourcePartition, sourceOffset }) {
-      const { server, table } = sourcePartition
-      if (typeof server !== 'string') throw new Error('A partition of this connector is { "server": TOPIC_PREFIX }.')
-      if (table === undefined && !TableStates.isState(sourcePartition) && !storesLists(sourcePartition))
-        parsePosition(sourceOffset)
-    },
+    checkPosition: (position) => checkPosition(position, parsePosition),
     isChangelog,
     offsetsAfterReset,
     validate,

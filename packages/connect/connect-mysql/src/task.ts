@@ -10,6 +10,7 @@ import {
   runHeartbeatQuery,
   type SourceItem,
   TableStates,
+  wantsRows,
 } from '@millrace/cdc'
 import { pause, type SourceContext, type SourceMap, type SourceRemoval, type SourceTask } from '@millrace/connect'
 import type { Charsets } from './binlog/charsets.ts'
@@ -20,7 +21,6 @@ import {
   type BinlogPosition,
   FIRST_POSITION,
   gtidSet,
-  isReached,
   isWithinSnapshot,
   parsePosition,
   toOffset,
@@ -46,7 +46,7 @@ import { Snapshot } from './snapshot/snapshot.ts'
 import type { RowsDeps } from './snapshot/table-rows.ts'
 import type { Path } from './statements/alter-table.ts'
 import { readTables, tableCharset, type CurrentTable } from './tables/catalog.ts'
-import { markNewlyIncluded, takesRows } from './tables/included-tables.ts'
+import { markNewlyIncluded } from './tables/included-tables.ts'
 import { missingTables, nameLister, tableFilter } from './tables/table-filter.ts'
 import { type BinlogCoordinates, toCoordinates } from './tables/schema-history.ts'
 import type { TableShape } from './tables/shape.ts'
@@ -90,7 +90,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   private events!: ChangeEvents
   private source!: SourceInfo
   private includes!: (path: Path) => boolean
-  private states!: TableStates<BinlogCoordinates>
+  private states!: TableStates
   private charsets!: Charsets
   private queries: Database | null = null
   private versions: TableVersions | null = null
@@ -115,7 +115,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const { config, properties, log, signal } = context
     this.context = context
     this.partition = { server: config['topic.prefix'] }
-    const states = new TableStates({ config, log, isBefore: isReached })
+    const states = new TableStates(context)
     this.states = states
     this.events = new ChangeEvents({ config, properties, source: SOURCES[this.connector], log, context, states })
     this.source = new SourceInfo(this.connector, config['topic.prefix'])
@@ -208,7 +208,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       // If only the position was reset, the other offsets show that the topics may have rows from before.
       const hasGap = offset === null ? states.tables.length > 0 || versions.hasHistory : offset[AFTER_GAP] === true
       if (mode === 'never') this.position = await firstPosition(database)
-      else this.due = { withRows: takesRows(context.config), since, hasGap }
+      else this.due = { withRows: wantsRows(context.config), since, hasGap }
       return
     }
     const tables = async (): Promise<readonly CurrentTable[]> =>
@@ -271,7 +271,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const repairs = new Repairs({
       context,
       states,
-      source: new MySqlRepairSource({ ...this.rowsDeps(), tableNames, position }),
+      source: new MySqlRepairSource({ context, events, database, tableNames, position }),
     })
     await using _ = { [Symbol.asyncDispose]: () => repairs.close() }
     // A read that a restart has interrupted is finished by a repair.
@@ -389,7 +389,6 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
         isMariaDb,
         states,
         foreignKeys,
-        onCascade: (path) => states.mark(path.join('.'), 'cascaded'),
         replaced,
         repairs,
         progress,

@@ -82,6 +82,39 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
     expect(eventsIn(await run.take(1), TOPIC)).toEqual(['d'])
   })
 
+  it('without a key, after the index of its replica identity is dropped', async () => {
+    await using database = await createDatabase(
+      server,
+      `${ITEMS.replace(' PRIMARY KEY', ' NOT NULL')}; CREATE UNIQUE INDEX i ON items (id);
+       ALTER TABLE items REPLICA IDENTITY USING INDEX i; DROP INDEX i`,
+    )
+    await using run = await streaming(await database.read())
+    await database.sql.query('DELETE FROM items WHERE id = 1; SELECT pg_stat_force_next_flush()')
+    await expectRepaired(database, run)
+  })
+
+  it.each([
+    ['ALTER TABLE items ADD PRIMARY KEY (id)', {}, /^reading changes at [^;]*$/, 1],
+    ['', { 'table.exclude.list': 'public.items' }, /^reading changes at [^;]*$/, 2],
+    ['', { 'reread.exclude.list': 'public.items' }, /warning: the updates and deletes of public.items/, 2],
+  ])('or the task stops for unpublished deletes, until %j with %j', async (statement, remedy, status, rows) => {
+    await using database = await createDatabase(
+      server,
+      `CREATE TABLE items (id integer, price integer) PARTITION BY RANGE (id);
+       CREATE TABLE items_1 PARTITION OF items DEFAULT; INSERT INTO items VALUES (1, 0), (2, 20)`,
+    )
+    const settings = { 'publish.via.partition.root': 'true' }
+    const first = await streaming(await database.read(settings))
+    await database.sql.query('DELETE FROM items WHERE id = 1; SELECT pg_stat_force_next_flush()')
+    await expect(first.take(1, 30_000)).rejects.toThrow('cannot publish the updates and deletes of public.items')
+    await first.stop().catch(() => undefined)
+    await database.sql.query(statement)
+    await using second = await database.read({ ...settings, ...remedy }, { offsets: first.offsets })
+    await recordsAfterSearches(second)
+    await expect.poll(() => drain(second)).toMatch(status)
+    expect(replay(database.topics, TOPIC)).toHaveLength(rows)
+  })
+
   it('after an update whose TOAST value could not be selected', async () => {
     await using database = await createDatabase(
       server,
@@ -102,7 +135,9 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
       await using run = await streaming(await database.read())
       await database.sql.query(`ALTER TABLE items ${clause}`)
       await recordsAfterSearches(run)
-      await database.sql.query('DELETE FROM items')
+      await database.sql.query(
+        `UPDATE items SET ${clause.startsWith('RENAME') ? 'code' : 'id'} = 3 WHERE price = 0; DELETE FROM items`,
+      )
       await expect.poll(() => drain(run).then(() => compact(database.topics))).toEqual([])
     },
   )

@@ -1,5 +1,12 @@
 import { VERSION } from '@millrace/base'
-import { eventProblems, hasEventKey, compilePattern, isChangelog, offsetsAfterReset, TableStates } from '@millrace/cdc'
+import {
+  checkPosition,
+  eventProblems,
+  hasEventKey,
+  compilePattern,
+  isChangelog,
+  offsetsAfterReset,
+} from '@millrace/cdc'
 import { type ConfigProblem, type SourceConnector, valueProblems } from '@millrace/connect'
 import { CONFIG, type PostgresConfig } from './config.ts'
 import { parsePosition } from './replication/position.ts'
@@ -22,11 +29,7 @@ export const postgres: SourceConnector<typeof CONFIG> = {
     const problems = [...eventProblems(config, properties), ...ownProblems(config)]
     return problems.length > 0 ? problems : databaseProblems(config)
   },
-  checkPosition({ sourcePartition, sourceOffset }) {
-    if (typeof sourcePartition['server'] !== 'string')
-      throw new Error('A partition of this connector is { "server": TOPIC_PREFIX }.')
-    if (!TableStates.isState(sourcePartition)) parsePosition(sourceOffset)
-  },
+  checkPosition: (position) => checkPosition(position, parsePosition),
   isChangelog,
   offsetsAfterReset,
   verifier: (context) => PostgresVerifier.open(context),

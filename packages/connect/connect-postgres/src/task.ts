@@ -9,7 +9,7 @@ import {
   runHeartbeatQuery,
   type SourceItem,
   splitName,
-  type TableStates,
+  TableStates,
 } from '@millrace/cdc'
 import type { SourceContext, SourceMap, SourcePosition, SourceRemoval, SourceTask } from '@millrace/connect'
 import { type Client, DatabaseError } from 'pg'
@@ -19,7 +19,7 @@ import { SOURCE } from './changes/source-info.ts'
 import type { PostgresConfig } from './config.ts'
 import type { Publications } from './publications/own-publications.ts'
 import { preparePublications } from './publications/publication.ts'
-import { type Identity, formatLsn, type Position, tableStates } from './replication/position.ts'
+import { type Identity, formatLsn, type Position } from './replication/position.ts'
 import { Replication } from './replication/replication.ts'
 import { SlotMonitor } from './replication/slot-monitor.ts'
 import { findSlot, keepSlot } from './replication/slot.ts'
@@ -56,7 +56,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private context!: SourceContext<PostgresConfig>
   private events!: ChangeEvents
   private watch!: SlotMonitor
-  private states!: TableStates<number>
+  private states!: TableStates
   private missing!: ReturnType<typeof missingTables>
   private partition: SourceMap = {}
   private sql: Client | null = null
@@ -93,7 +93,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   start(context: SourceContext<PostgresConfig>): void {
     const { config, properties, log } = context
     this.context = context
-    this.states = tableStates(context)
+    this.states = new TableStates(context)
     this.events = new ChangeEvents({ config, properties, source: SOURCE, log, context, states: this.states })
     this.watch = new SlotMonitor(context)
     this.missing = missingTables(config)

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import type { TableStates } from '@millrace/cdc'
 import type { Charsets } from '../binlog/charsets.ts'
 import { readRows, type RowsEvent } from '../binlog/rows.ts'
 import type { TableMap } from '../binlog/table-map.ts'
@@ -10,18 +11,17 @@ import type { TableShape } from '../tables/shape.ts'
 export interface CascadeDeps {
   readonly foreignKeys: ForeignKeys
   readonly charsets: Charsets
-  /** Called with each table whose rows a foreign key may have changed. */
-  readonly onCascade: (path: Path) => void
+  readonly states: TableStates
 }
 
 /**
- * Returns a function that detects the row events of a parent table that make foreign keys change other rows. These are
- * deletes, and updates of the referenced columns.
+ * Returns a function that marks the tables that foreign keys may change after a row event of their parent: a delete, or
+ * an update of the referenced columns.
  */
 export function watchParent(
   map: TableMap,
   shape: TableShape | null,
-  { foreignKeys, charsets, onCascade }: CascadeDeps,
+  { foreignKeys, charsets, states }: CascadeDeps,
 ): (event: RowsEvent) => void {
   const path: Path = [map.database, map.name]
   const reader = rowReader({ columns: [], key: [] }, map, charsets)
@@ -41,6 +41,6 @@ export function watchParent(
   }
   return (event) => {
     if (event.operation !== 'c')
-      for (const child of event.operation === 'd' ? deleted : updated(event)) onCascade(child)
+      for (const child of event.operation === 'd' ? deleted : updated(event)) states.mark(child.join('.'), 'cascaded')
   }
 }

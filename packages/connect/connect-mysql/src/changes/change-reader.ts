@@ -10,7 +10,6 @@ import {
   type Row,
   type SourceItem,
   splitName,
-  type TableStates,
 } from '@millrace/cdc'
 import type { Logger, SourceMap, SourceRecord, SourceRemoval } from '@millrace/connect'
 import { ROLLBACK } from '../binlog/committed.ts'
@@ -34,7 +33,6 @@ import type { CommitInfo, SourceInfo } from './source-info.ts'
 export interface ReaderDeps extends LoggedTablesDeps, Dialect {
   readonly source: SourceInfo
   readonly partition: SourceMap
-  readonly states: TableStates<BinlogCoordinates>
   readonly replaced: ReplacedTables
   readonly repairs: Repairs
   /** Builds the schema change records. Null unless `include.schema.changes` is enabled. */
@@ -169,6 +167,7 @@ export class ChangeReader {
     if (step.reloaded !== undefined) {
       const cause = { coordinates: toCoordinates(cursor.position), position, source }
       for await (const records of replaced.reload(splitName(step.reloaded), cause)) {
+        repairs.onReloaded(records.length)
         this.items.push(...asTransaction(records))
         yield this.take()
       }

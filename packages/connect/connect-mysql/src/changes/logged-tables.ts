@@ -1,5 +1,5 @@
 import { isSameList } from '@millrace/base'
-import type { ChangeEvents, DerivedTable, TableStates } from '@millrace/cdc'
+import type { ChangeEvents, DerivedTable } from '@millrace/cdc'
 import type { EventData } from '../binlog/events.ts'
 import type { RowReader, RowsEvent } from '../binlog/rows.ts'
 import type { TableMap } from '../binlog/table-map.ts'
@@ -19,7 +19,6 @@ export interface LoggedTablesDeps extends CascadeDeps {
   readonly config: MySqlConfig
   readonly events: ChangeEvents
   readonly versions: TableVersions
-  readonly states: TableStates<BinlogCoordinates>
   readonly includes: (path: Path) => boolean
 }
 
@@ -97,8 +96,7 @@ export class LoggedTables {
   /** Changes with unknown columns fail the task, unless the status already says that their topic lacks rows. */
   private skipUnreadable(path: Path, error: unknown): void {
     const { states } = this.deps
-    const state = states.of(path.join('.'))
-    const reasons = state.kind === 'not-whole' ? state.reasons : []
+    const reasons = states.reasonsOf(path.join('.'))
     const isMarked = reasons.includes('missed')
     if (!(error instanceof UnreadableChanges && (isMarked || reasons.includes('unread')))) throw error
     states.mark(path.join('.'), 'missed', isMarked ? undefined : error.message)
@@ -121,9 +119,9 @@ export class LoggedTables {
    * binlog position, because the reread rows already reflect the statement.
    */
   async applyDdl(statement: Statement, coordinates: BinlogCoordinates): Promise<readonly TableChange[]> {
-    const { events, versions, foreignKeys, onCascade } = this.deps
+    const { events, versions, foreignKeys, states } = this.deps
     await foreignKeys.reload(computeEffects(statement, () => []).map(({ path }) => path))
-    for (const path of foreignKeys.affectedBefore(statement)) onCascade(path)
+    for (const path of foreignKeys.affectedBefore(statement)) states.mark(path.join('.'), 'cascaded')
     const changes = versions.applyDdl(statement, coordinates)
     if (events.protectedColumns.hasRules)
       events.protectedColumns.follow(await this.derivedTables(statement, changes, coordinates))

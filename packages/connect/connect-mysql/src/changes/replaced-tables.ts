@@ -67,7 +67,7 @@ export class ReplacedTables {
     if (kind === 'gone' || kind === 'altered') return
     if (change.isEmpty) {
       states.beginRead(table)
-      states.finishRead(table, cause.coordinates)
+      states.finishRead(table)
     }
     const isSkipped = !writesTruncates(context.config)
     const isChosen = snapshotFilter(context.config, events)(change)
@@ -157,7 +157,7 @@ export class ReplacedTables {
       const source = cause.source(path, 'incremental')
       yield rows.flatMap(({ table, row }) => this.records(table, { after: row, source }, cause))
     }
-    states.finishRead(path.join('.'), cause.coordinates)
+    states.finishRead(path.join('.'))
   }
 
   /**

@@ -40,8 +40,8 @@ const RETRIABLE: ReadonlySet<string> = new Set(['ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK
 const READ_ONLY: ReadonlySet<string> = new Set(['ER_OPTION_PREVENTS_STATEMENT', 'ER_READ_ONLY_MODE'])
 
 /** The database access of incremental snapshots: writes to the signaling table, and reads chunks of rows. */
-export class MySqlChunks implements ChunkSource {
-  private readonly deps: ChunkDeps
+export class MySqlChunks<Deps extends ChunkDeps = ChunkDeps> implements ChunkSource {
+  protected readonly deps: Deps
   private readonly signals: string
   /**
    * The table definition used for the last chunk. It is reused until the table changes, so that the records of all
@@ -49,7 +49,7 @@ export class MySqlChunks implements ChunkSource {
    */
   private table: CapturedTable | null = null
 
-  constructor(deps: ChunkDeps) {
+  constructor(deps: Deps) {
     this.deps = deps
     this.signals = quotedName(deps.events.signals.path ?? [])
   }

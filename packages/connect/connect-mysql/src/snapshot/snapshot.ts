@@ -23,7 +23,7 @@ import type { Path } from '../statements/alter-table.ts'
 import { type CapturedTable, capturedTable } from '../tables/captured-table.ts'
 import { readTables, type CurrentTable } from '../tables/catalog.ts'
 import { recordDrop, vanishedTables } from '../tables/included-tables.ts'
-import { type BinlogCoordinates, toCoordinates } from '../tables/schema-history.ts'
+import { type BinlogCoordinates } from '../tables/schema-history.ts'
 import type { TableVersions } from '../tables/versions.ts'
 import { markIfKeyless, type RowsDeps, tableRows } from './table-rows.ts'
 import { tableStatements } from './table-statements.ts'
@@ -93,7 +93,7 @@ export class Snapshot {
     versions.endAt(this.seen)
     for (const path of vanished) {
       if (position === this.seen && this.deps.includes(path)) recordDrop(this.deps, path, this.seen)
-      else if (states.of(path.join('.')).kind === 'reading') states.forgetRead(path.join('.'))
+      else if (states.isReading(path.join('.'))) states.forgetRead(path.join('.'))
     }
     const sourceOffset = toOffset(position, { serverId: 0, seconds: Math.floor(this.commitInfo.micros / SECOND) })
     this.offset = { ...sourceOffset, snapshot: 'INITIAL', ...(this.hasGap && { [AFTER_GAP]: true }) }
@@ -114,7 +114,7 @@ export class Snapshot {
     if (!view.hasLock) this.unlocked = names
     if (withRows) yield* this.tables(database, read)
     if (context.config['snapshot.mode'] === 'initial_only') await this.failIfTablesMissed()
-    for (const name of names) states.finishRead(name, toCoordinates(this.seen))
+    for (const name of names) states.finishRead(name)
     yield [{ sourcePartition: partition, sourceOffset, endsTransaction: true }]
     context.log.info({ tables: tables.length, rows: this.marked.count, position: sourceOffset }, 'snapshot done')
   }

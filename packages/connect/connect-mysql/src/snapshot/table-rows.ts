@@ -5,13 +5,12 @@ import { beginReadCommitted } from '../server/visibility.ts'
 import type { Path } from '../statements/alter-table.ts'
 import { type CapturedTable, capturedTable, toRow } from '../tables/captured-table.ts'
 import { type CurrentTable, lockMetadata, quotedName, readTables } from '../tables/catalog.ts'
-import type { BinlogCoordinates } from '../tables/schema-history.ts'
 import { selectList } from './columns.ts'
 import type { ViewDeps } from './view.ts'
 
 export interface RowsDeps extends ViewDeps {
   readonly events: ChangeEvents
-  readonly states: TableStates<BinlogCoordinates>
+  readonly states: TableStates
   /** A connection outside of any transaction, which sees the tables as they are now. */
   readonly catalog: Database
 }

@@ -1,11 +1,10 @@
-import { capturedNames, createFilter, snapshotFilter, type SourceItem } from '@millrace/cdc'
-import type { SourceMap, SourcePosition, SourceRemoval } from '@millrace/connect'
+import { capturedNames, createFilter, snapshotFilter, type SourceItem, wantsRows } from '@millrace/cdc'
+import type { SourcePosition, SourceRemoval } from '@millrace/connect'
 import type { MySqlConfig } from '../config.ts'
-import { firstPosition } from '../server/server-state.ts'
 import type { RowsDeps } from '../snapshot/table-rows.ts'
 import type { Path } from '../statements/alter-table.ts'
 import { type CurrentTable, hasRows, readTables } from './catalog.ts'
-import { type BinlogCoordinates, parsePath, toCoordinates } from './schema-history.ts'
+import { type BinlogCoordinates, parsePath } from './schema-history.ts'
 import { LISTS, tableFilter } from './table-filter.ts'
 import type { TableVersions } from './versions.ts'
 
@@ -15,10 +14,6 @@ interface IncludedDeps extends RowsDeps {
 
 /** The field of the source partition that stores the include and exclude lists. */
 const FIELD = 'include_lists'
-
-export function storesLists(sourcePartition: SourceMap): boolean {
-  return FIELD in sourcePartition
-}
 
 /**
  * Compares the include and exclude lists with those of the last run, and marks the tables whose topics lack rows or
@@ -32,13 +27,13 @@ export async function markNewlyIncluded(
   const { config } = deps.context
   const server = config['topic.prefix']
   const lists = JSON.stringify(config, Object.values(LISTS).flat())
-  const stored = offsets.find(({ sourcePartition: own }) => own['server'] === server && storesLists(own))
+  const stored = offsets.find(({ sourcePartition: own }) => own['server'] === server && FIELD in own)
   const former = stored?.sourceOffset['lists']
   if (former === lists) return []
   const offset = { sourcePartition: { server, [FIELD]: true }, sourceOffset: { lists }, endsTransaction: true }
   if (typeof former !== 'string') return [offset]
   const formerConfig = { ...config, ...(JSON.parse(former) as Partial<MySqlConfig>) }
-  await recordExclusions(deps, formerConfig, position ?? toCoordinates(await firstPosition(deps.catalog)))
+  await recordExclusions(deps, formerConfig)
   // Without a position, the next snapshot treats all included tables as having missed changes.
   if (position === null) return [offset]
   await markTables(deps, formerConfig, position)
@@ -46,14 +41,14 @@ export async function markNewlyIncluded(
 }
 
 /** Gives each newly excluded name a recorded state, which shows later that its topic has older rows. */
-async function recordExclusions(deps: IncludedDeps, former: MySqlConfig, position: BinlogCoordinates): Promise<void> {
+async function recordExclusions(deps: IncludedDeps, former: MySqlConfig): Promise<void> {
   const { context, events, catalog, states } = deps
   const [isIncluded, wasIncluded] = [tableFilter(context.config, events), tableFilter(former, capturedNames(former))]
   const tables = await readTables(catalog)
   for (const path of [...vanishedTables(deps, tables), ...tables.map((table) => table.path)]) {
     if (isIncluded(path) || !wasIncluded(path)) continue
     states.beginRead(path.join('.'))
-    states.finishRead(path.join('.'), position)
+    states.finishRead(path.join('.'))
   }
 }
 
@@ -76,7 +71,7 @@ async function markTables(deps: IncludedDeps, former: MySqlConfig, position: Bin
   const { config } = context
   const [isIncluded, wasIncluded] = [tableFilter(config, events), tableFilter(former, capturedNames(former))]
   const [hasColumn, hadColumn] = [columnFilter(config), columnFilter(former)]
-  const wantsRows = takesRows(config) ? snapshotFilter(config, events) : (): boolean => false
+  const isRead = wantsRows(config) ? snapshotFilter(config, events) : (): boolean => false
   const known = new Set(states.tables)
   const followed = new Set(versions.paths.map((path) => path.join('.')))
   const tables = await readTables(catalog)
@@ -91,16 +86,11 @@ async function markTables(deps: IncludedDeps, former: MySqlConfig, position: Bin
       ({ name }) => hasColumn(`${table}.${name}`) && !hadColumn(`${table}.${name}`),
     )
     if (isNew && known.has(table)) states.mark(table, 'missed', 'the table was excluded for a while')
-    else if ((isNew || hasNewColumn) && wantsRows({ path }) && (await hasRows(catalog, path)))
+    else if ((isNew || hasNewColumn) && isRead({ path }) && (await hasRows(catalog, path)))
       states.mark(table, 'unread', 'the table or one of its columns is newly included')
   }
 }
 
 function columnFilter(config: MySqlConfig): (name: string) => boolean {
   return createFilter(config['column.include.list'], config['column.exclude.list'])
-}
-
-/** Whether `snapshot.mode` asks for the rows that a table had before it was captured. */
-export function takesRows({ 'snapshot.mode': mode }: MySqlConfig): boolean {
-  return !['no_data', 'schema_only', 'recovery', 'schema_only_recovery', 'never'].includes(mode)
 }

@@ -361,7 +361,8 @@ export class ChangeReader {
     this.add(lsn, (offsets) => {
       const whole = { operation, before, after, oldKey, source, ...offsets }
       const records = deferrableKey === null ? events.records(whole) : this.tables.deferred.records(table, whole)
-      const [record, { transaction }] = [records.at(-1), commitInfo]
+      const { transaction } = commitInfo
+      const record = key && records.findLast(({ value }) => value.value !== null)
       if (key && after && record && transaction !== null)
         this.deps.toast?.add({ table, transaction, key, after, record })
       const unavailableIn = rows.unavailableIn.bind(rows)

@@ -6,6 +6,7 @@ import {
   type Row,
   type TableStates,
   writesTruncates,
+  wantsRows,
 } from '@millrace/cdc'
 import type { PostgresConfig } from '../config.ts'
 import type { Position } from '../replication/position.ts'
@@ -14,7 +15,6 @@ import { type EarlierKey, type LoggedTable, marksKey, type ReadableTable } from 
 import type { Origin } from '../tables/current-tables.ts'
 import { KnownTables } from '../tables/known-tables.ts'
 import { TableFiles } from '../tables/table-files.ts'
-import { wantsRows } from '../tables/table-filter.ts'
 import { StoredKeys } from '../tables/table-keys.ts'
 import { tableKey, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
 import { DeferredKeys } from './deferred-keys.ts'
@@ -23,7 +23,7 @@ import type { RowReaders } from './row-change.ts'
 export interface LoggedTablesDeps {
   readonly config: PostgresConfig
   readonly events: ChangeEvents
-  readonly states: TableStates<number>
+  readonly states: TableStates
   /** Whether a newly included table gets its rows, because the connector publishes it or a snapshot is pending. */
   readonly readsIncluded: boolean
   /** Looks up a table in the catalog. */

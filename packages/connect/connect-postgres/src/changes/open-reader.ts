@@ -8,7 +8,7 @@ import { readableTable } from '../tables/catalog.ts'
 import { loggedNames } from '../tables/column-names.ts'
 import { isRepublished, originOf } from '../tables/current-tables.ts'
 import { publishedTables } from '../tables/published-tables.ts'
-import { tableFilter, wantsRows } from '../tables/table-filter.ts'
+import { tableFilter } from '../tables/table-filter.ts'
 import { ChangeReader } from './change-reader.ts'
 import { ToastValues } from './toast-values.ts'
 
@@ -31,7 +31,6 @@ export function openReader(
       .filter(({ path }) => includes(path) && !events.signals.has(path))
       .map(({ path }) => path.join('.'))
   const source: RepairSource = {
-    wantsRows: wantsRows(config),
     tables,
     describe: (name) => chunks.describe(name),
     readChunk: (request) => chunks.readChunk(request),

@@ -30,12 +30,12 @@ const VISIBILITY_ATTEMPTS = 50
 export class ToastValues {
   private readonly sql: Client
   private readonly log: Logger
-  private readonly states: TableStates<number>
+  private readonly states: TableStates
   private readonly updates: IncompleteUpdate[] = []
   /** The tables whose last query has failed, so that each failure is logged once. */
   private readonly failing = new WeakSet<CapturedTable>()
 
-  constructor(sql: Client, log: Logger, states: TableStates<number>) {
+  constructor(sql: Client, log: Logger, states: TableStates) {
     this.states = states
     this.sql = sql
     this.log = log

@@ -5,8 +5,8 @@ import { INSUFFICIENT_PRIVILEGE } from '../server/errors.ts'
 import { IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
 import { isInRecovery } from '../server/visibility.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
-import { leafPartitionsSql, fromClause } from '../tables/published-tables.ts'
-import { HAS_IDENTITY } from '../tables/replica-identity.ts'
+import { fromClause } from '../tables/published-tables.ts'
+import { IS_WHOLE } from '../tables/replica-identity.ts'
 import { inBatches, runTableDdl } from '../tables/table-ddl.ts'
 import {
   changeUnread,
@@ -35,14 +35,6 @@ export interface Placement {
 
 const MAX_NAME_LENGTH = 63
 
-/**
- * Whether a table has a replica identity, so that all its changes can be published. A partitioned table also needs a
- * primary key, which future partitions will inherit.
- */
-const IS_WHOLE = `CASE relkind WHEN 'r' THEN ${HAS_IDENTITY('c')} ELSE
-  EXISTS (SELECT 1 FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate) AND NOT EXISTS
-    (SELECT 1 FROM pg_class part WHERE part.oid IN (${leafPartitionsSql('c.oid')}) AND NOT ${HAS_IDENTITY('part')}) END`
-
 const TABLES = `
   SELECT c.oid AS id, ARRAY[nspname, relname]::text[] AS path, relkind = 'p' AS "isPartitioned", ${IS_WHOLE} AS "isWhole",
     (SELECT max(pubname::text) FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid
@@ -63,8 +55,8 @@ const TABLES = `
 export class OwnPublications {
   /** The publication names. The first publishes all changes, and the second only inserts and truncates. */
   readonly names: readonly [string, string]
+  readonly includes: (path: readonly [string, string]) => boolean
   private readonly config: PostgresConfig
-  private readonly includes: (path: readonly [string, string]) => boolean
 
   constructor(name: string, config: PostgresConfig, includes: (path: readonly [string, string]) => boolean) {
     this.names = [name, `${name.slice(0, MAX_NAME_LENGTH - 8)}_inserts`]

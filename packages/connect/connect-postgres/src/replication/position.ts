@@ -1,5 +1,5 @@
-import { type TableStatesOptions, progressFields, TableStates } from '@millrace/cdc'
-import type { Logger, SourceMap } from '@millrace/connect'
+import { progressFields } from '@millrace/cdc'
+import type { SourceMap } from '@millrace/connect'
 
 /** Identifies the database that a position's LSNs belong to. */
 export interface Identity {
@@ -135,17 +135,6 @@ export function parsePosition(offset: SourceMap): Position {
 export function storedTables(offset: SourceMap | null): string | null {
   const tables = offset?.[TABLES]
   return typeof tables === 'string' ? tables : null
-}
-
-/** Creates the table states of a connector. Their positions are commit LSNs. */
-export function tableStates({
-  config,
-  log,
-}: {
-  readonly config: TableStatesOptions<number>['config']
-  readonly log: Logger
-}): TableStates<number> {
-  return new TableStates({ config, log, isBefore: (change, read) => change < read })
 }
 
 /** An LSN in PostgreSQL's text format, such as `16/B374D848`. */

@@ -1,4 +1,4 @@
-import { hasElapsed, inSnapshotOrder, selectOverride, type SourceItem, writesTruncates } from '@millrace/cdc'
+import { hasElapsed, inSnapshotOrder, selectOverride, type SourceItem, writesTruncates, wantsRows } from '@millrace/cdc'
 import { type Client, DatabaseError } from 'pg'
 import type { Placement } from '../publications/own-publications.ts'
 import { toOffset } from '../replication/position.ts'
@@ -8,7 +8,6 @@ import { isMissing } from '../server/errors.ts'
 import { SHORT_LOCK_MS, unlessLocked } from '../server/locks.ts'
 import { countColumns, currentNames } from '../tables/column-names.ts'
 import { StaleTableName } from '../tables/table-ddl.ts'
-import { wantsRows } from '../tables/table-filter.ts'
 import { listPartitions } from '../tables/current-tables.ts'
 import { ForeignKeys } from '../tables/foreign-keys.ts'
 import { addIdentities } from '../tables/identity-autoset.ts'
@@ -162,7 +161,7 @@ export class AddedTables {
   private async find(): Promise<void> {
     const { context, publications, sql, log } = this.deps
     const begin = performance.now()
-    if (publications.own !== null) this.identityWarning = await addIdentities(sql, context, publications.own.names[1])
+    if (publications.own !== null) this.identityWarning = await addIdentities(sql, context, publications.own)
     const findings = await this.search.find()
     const hasChanges = findings !== null && this.search.hasChanges(findings)
     const pauseMs = Math.min(PAUSE_PER_SEARCH * (performance.now() - begin), MAX_PAUSE_MS)

@@ -22,7 +22,7 @@ import { Snapshot } from './snapshot.ts'
 export interface TaskDeps {
   readonly context: SourceContext<PostgresConfig>
   readonly events: ChangeEvents
-  readonly states: TableStates<number>
+  readonly states: TableStates
   readonly partition: SourceMap
   readonly publications: Publications
   /** A connection for queries about the database. */

@@ -42,7 +42,7 @@ interface CommonDeps {
   readonly properties: Properties
   readonly signal: AbortSignal
   readonly events: ChangeEvents
-  readonly states: TableStates<number>
+  readonly states: TableStates
   readonly partition: SourceMap
   /** Where streaming starts after the snapshot. */
   readonly position: Position
@@ -196,7 +196,7 @@ export class Snapshot {
   private async complete(): Promise<readonly SourceItem[]> {
     this.isComplete = true
     await this.deps.sql.query('COMMIT')
-    for (const table of this.whole) this.deps.states.finishRead(table, null)
+    for (const table of this.whole) this.deps.states.forgetRead(table)
     const sourceOffset = toOffset(this.deps.position)
     const last = this.toRecords(this.marked.end()).map((record) => ({ ...record, sourceOffset }))
     return asTransaction(last.length > 0 ? last : [{ sourcePartition: this.deps.partition, sourceOffset }])

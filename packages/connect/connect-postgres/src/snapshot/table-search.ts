@@ -1,4 +1,4 @@
-import { writesTruncates } from '@millrace/cdc'
+import { writesTruncates, wantsRows } from '@millrace/cdc'
 import { escapeIdentifier } from 'pg'
 import type { ChangeReader } from '../changes/change-reader.ts'
 import { type Arrival, NEWLY_PUBLISHED } from '../changes/logged-tables.ts'
@@ -7,7 +7,7 @@ import type { Horizon, Position } from '../replication/position.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 import { isMissing } from '../server/errors.ts'
 import { unlessLocked } from '../server/locks.ts'
-import { capturedTables, wantsRows } from '../tables/table-filter.ts'
+import { capturedTables } from '../tables/table-filter.ts'
 import {
   nonEmptyPartitions,
   type CurrentTable,

@@ -1,13 +1,13 @@
-import { type Pattern, compilePattern, formatNames } from '@millrace/cdc'
+import { type Pattern, compilePattern, formatNames, wantsRows } from '@millrace/cdc'
 import type { SourceContext } from '@millrace/connect'
 import { type Client, escapeIdentifier } from 'pg'
 import type { PostgresConfig } from '../config.ts'
+import type { OwnPublications } from '../publications/own-publications.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 import { IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
 import { leafPartitionsSql, qualifiedName } from './published-tables.ts'
-import { HAS_IDENTITY, HAS_VIRTUAL_COLUMN } from './replica-identity.ts'
+import { HAS_VIRTUAL_COLUMN, IS_WHOLE } from './replica-identity.ts'
 import { commitTableDdl, runTableDdl, type TableRef } from './table-ddl.ts'
-import { wantsRows } from './table-filter.ts'
 
 const IDENTITIES: Readonly<Record<string, string>> = { DEFAULT: 'd', FULL: 'f', NOTHING: 'n', INDEX: 'i' }
 
@@ -51,22 +51,22 @@ export async function setIdentities(
 /** Selects the tables of the publication `$1` that had updates or deletes, unless a user chose to publish none. */
 const CHANGED = `
   SELECT c.oid AS id, ARRAY[nspname, relname]::text[] AS path,
-    relkind = 'r' AND relreplident = 'd' AND NOT ${HAS_VIRTUAL_COLUMN('c')} AND pg_has_role(relowner, 'USAGE') AS "isSettable"
+    relkind = 'r' AND NOT ${HAS_VIRTUAL_COLUMN('c')} AND pg_has_role(relowner, 'USAGE') AS "isSettable"
   FROM pg_publication p JOIN pg_publication_rel ON prpubid = p.oid JOIN pg_class c ON c.oid = prrelid
   JOIN pg_namespace n ON n.oid = relnamespace
-  WHERE pubname = $1 AND relreplident <> 'n' AND (relkind = 'p' OR NOT ${HAS_IDENTITY('c')})
+  WHERE pubname = $1 AND relreplident <> 'n' AND NOT ${IS_WHOLE}
     AND EXISTS (SELECT FROM unnest(ARRAY(${leafPartitionsSql('c.oid')}) || c.oid) part
       WHERE pg_stat_get_tuples_updated(part) + pg_stat_get_tuples_deleted(part) > 0)`
 
 /**
- * Gives REPLICA IDENTITY FULL to the tables whose updates or deletes are lost, because `publication` publishes only
- * inserts. The next search moves such a table to the other publication, and reads it again. Returns a suffix for the
- * task status that names the tables that keep losing changes.
+ * Gives REPLICA IDENTITY FULL to the tables whose updates or deletes are lost, because only their inserts are
+ * published. The next search moves such a table to the other publication, and reads it again. Throws if a table cannot
+ * have that identity. Returns a suffix for the task status that names the tables that are in use or must not be read.
  */
 export async function addIdentities(
   sql: Client,
   { config, log }: Pick<SourceContext<PostgresConfig>, 'config' | 'log'>,
-  publication: string,
+  { names: [, publication], includes }: OwnPublications,
 ): Promise<string> {
   const skipped = config['skipped.operations'] ?? []
   if (skipped.includes('u') && skipped.includes('d')) return ''
@@ -74,12 +74,17 @@ export async function addIdentities(
   const mayRead = wantsRows(config) && !skipped.some((operation) => /^[udt]$/.test(operation))
   const isExcluded = compilePattern(config['reread.exclude.list'])
   const left: string[] = []
-  for (const table of rows) {
+  for (const table of rows.filter(({ path }) => includes(path))) {
     // Without NOWAIT, each attempt would stall the table's readers, for as long as a backup holds it.
     const [name, target] = [table.path.join('.'), `ONLY ${qualifiedName(table)}`]
     const statement = `${IDLE_TIMEOUT}; LOCK TABLE ${target} NOWAIT; ALTER TABLE ${target} REPLICA IDENTITY FULL`
     const alter = (): Promise<void> => runTableDdl(sql, [table], queryWithTimeout(statement))
-    if (table.isSettable && mayRead && !isExcluded(name) && (await unlessLocked(sql, alter)) !== null)
+    const isWanted = mayRead && !isExcluded(name)
+    if (isWanted && !table.isSettable)
+      throw new Error(
+        `PostgreSQL cannot publish the updates and deletes of ${name}, and the connector cannot give it a replica identity. Give it a primary key that is not deferrable, with REPLICA IDENTITY DEFAULT. To capture only its inserts, add it to reread.exclude.list.`,
+      )
+    if (isWanted && (await unlessLocked(sql, alter)) !== null)
       log.info({ table: name }, 'a table without a primary key was given REPLICA IDENTITY FULL')
     else left.push(name)
   }

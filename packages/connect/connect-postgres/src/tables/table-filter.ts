@@ -24,11 +24,6 @@ export function capturedTables(
   return tables.filter(({ path, hasTopic }) => hasTopic && includes(path) && !events.signals.has(path))
 }
 
-/** Whether `snapshot.mode` asks for the rows that a table has when the connector begins to capture it. */
-export function wantsRows(config: PostgresConfig): boolean {
-  return config['snapshot.mode'] !== 'no_data' && config['snapshot.mode'] !== 'never'
-}
-
 /** The include and exclude settings, grouped by the kind of name that they match. */
 const LISTS = {
   schema: ['schema.include.list', 'schema.exclude.list'],
