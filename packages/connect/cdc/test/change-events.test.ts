@@ -111,6 +111,29 @@ describe('change events', () => {
     expect(records.map(({ sourceOffset }) => sourceOffset)).toEqual([{ lsn: 1 }, { lsn: 1 }, { lsn: 2 }])
   })
 
+  it('remove the former forms of a changed key last, and give only the last record the offset', () => {
+    const events = eventsOf({})
+    events.table(ORDERS)
+    const id = { name: 'id', schema: { type: 'int64' }, type: { name: 'int8' } } as const
+    const records = events
+      .table({ ...ORDERS, columns: ORDERS.columns.with(0, id) })
+      .records(change({ operation: 'u', before: { id: 7 }, after: { ...ROW, id: 1 } }))
+    expect(
+      records.map(({ key, value, sourceOffset, endsTransaction }) => [
+        key?.schema?.fields?.[0]?.schema.type,
+        key?.value,
+        (value.value as { op: string } | null)?.op,
+        sourceOffset['lsn'],
+        endsTransaction,
+      ]),
+    ).toEqual([
+      ['int64', { id: 7 }, 'd', 1, false],
+      ['int64', { id: 7 }, undefined, 1, false],
+      ['int64', { id: 1 }, 'c', 1, false],
+      ['int32', { id: 7 }, undefined, 2, true],
+    ])
+  })
+
   it('do not split an update that keeps its key', () => {
     const before = { ...ROW, note: 'old' }
     expect(recordsOf({}, { operation: 'u', before, after: ROW }).map(shown)).toEqual([[{ id: 1 }, ['u', before, ROW]]])

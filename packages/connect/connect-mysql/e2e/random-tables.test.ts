@@ -2,7 +2,6 @@
 // made to lose its position. Each topic must equal its table again by itself, and the connector may repair only
 // a table that something harmful has happened to.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { TableStates } from '@millrace/cdc'
 import type { Properties, SourcePosition, SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import type { Connection, RowDataPacket } from 'mysql2/promise'
@@ -108,7 +107,9 @@ class Scenario {
   /** Leaves the offsets as earlier releases wrote them. Those did not remember the topics of excluded tables. */
   private forgetStates(): void {
     this.harmAll('states removed')
-    this.offsets = this.offsets.filter(({ sourcePartition }) => !TableStates.isState(sourcePartition))
+    this.offsets = this.offsets.filter(
+      ({ sourcePartition: own }) => 'table' in own || 'include_lists' in own || Object.keys(own).length === 1,
+    )
     for (const table of this.tables) if (table.wasExcluded || table.isExcluded) table.emptyTopic()
   }
 
