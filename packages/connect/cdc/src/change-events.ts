@@ -36,8 +36,8 @@ export interface EventOptions {
   /** The schema of the `source` field, from `sourceSchema`. */
   readonly source: Schema
   readonly log: Logger
-  /** The task's table states, which are told of each truncate event. */
-  readonly states?: Pick<TableStates, 'onTruncated' | 'mark' | 'saveWith'>
+  /** The task's table states, which are told of each truncate event and each new key. */
+  readonly states?: TableStates
   /**
    * The task context, which decides whether to skip a change that cannot be converted. If there is no context,
    * conversion errors are always thrown.

@@ -27,11 +27,27 @@ export class KeySchemas {
     return text === undefined ? [] : (deserialize(Buffer.from(text, 'base64')) as (Schema | null)[])
   }
 
-  add(table: string, schema: Schema | null): void {
+  /** Records a schema. Returns whether it has other fields than all earlier keys, whose records it cannot replace. */
+  add(table: string, schema: Schema | null): boolean {
     const known = this.of(table)
-    if (!known.some((other) => isSame(other, schema)))
-      this.records.set(table, serialize([...known, schema].slice(-MAX_SCHEMAS)).toString('base64'))
+    if (known.some((other) => isSame(other, schema))) return false
+    this.records.set(table, serialize([...known, schema].slice(-MAX_SCHEMAS)).toString('base64'))
+    const former = known.filter((other) => other !== null).map(fieldNames)
+    return schema !== null && former.length > 0 && !former.includes(fieldNames(schema))
   }
+}
+
+function fieldNames({ fields = [] }: Schema): string {
+  return JSON.stringify(fields.map(({ name }) => name).toSorted())
+}
+
+/** Returns a key's field if a column with this schema can hold it. A key from the topic may have no schema. */
+export function keyField(key: Data, field: string, column: Schema): unknown {
+  const value = (key.value as Row)[field]
+  const type =
+    typeof value === 'string' ? 'string' : Number.isInteger(value) || typeof value === 'bigint' ? 'int64' : null
+  const own: Schema | null = key.schema?.fields?.find(({ name }) => name === field)?.schema ?? (type && { type })
+  return own !== null && canHold(column, own, value) ? value : undefined
 }
 
 /** Returns the same key in each other schema under which its row may have a record. */

@@ -8,7 +8,7 @@ import {
   type Properties,
   type ReportLoss,
 } from '@millrace/connect'
-import { equivalentKeys, type KeySchemas } from './key-schemas.ts'
+import { equivalentKeys, keyField, type KeySchemas } from './key-schemas.ts'
 import { adjustFieldName, adjustSchemaName, type Pattern } from './names.ts'
 import { OPTIONAL } from './protected-columns.ts'
 import { isSame, type CapturedColumn, rowMaker } from './rows.ts'
@@ -31,7 +31,7 @@ export interface EventSettings {
   readonly config: EventConfig
   readonly source: Schema
   readonly signals: SignalTable
-  readonly states: Pick<TableStates, 'onTruncated'> | undefined
+  readonly states: TableStates | undefined
   readonly rules: ColumnRules
   readonly includesColumn: Pattern
   readonly excludesColumn: Pattern
@@ -79,7 +79,12 @@ export class TableEvents {
     const knownKeys = settings.keySchemas.of(this.name)
     this.checkExclusions(knownKeys)
     this.otherKeys = knownKeys.filter((schema) => !isSame(schema, this.keySchema))
-    settings.keySchemas.add(this.name, this.keySchema)
+    // This also notices a key that came with a replaced table, or during a gap in the log.
+    if (
+      settings.keySchemas.add(this.name, this.keySchema) &&
+      !settings.states?.reasonsOf(this.name).includes('rekeyed')
+    )
+      settings.states?.mark(this.name, 'rekeyed')
     const included = table.columns.filter(
       ({ name }) => settings.includesColumn(`${this.name}.${name}`) && !settings.excludesColumn(`${this.name}.${name}`),
     )
@@ -112,10 +117,8 @@ export class TableEvents {
 
   /** The records that delete a key, which may be one from before a change of the table's key. */
   removal(key: Data, change: Omit<Change, 'operation' | 'before' | 'after'>): readonly SourceRecord[] {
-    const fields = key.value as Row
-    const isCurrent = key.schema === this.keySchema || isSame(key.schema, this.keySchema)
     const before = Object.fromEntries(
-      this.captured.map(({ column, field }) => [column, isCurrent ? fields[field] : undefined]),
+      this.captured.map(({ column, field, schema }) => [column, keyField(key, field, schema)]),
     )
     return this.deletion(key, { ...change, operation: 'd', before, after: null })
   }

@@ -1,7 +1,7 @@
 import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { describe, expect, it } from 'vitest'
-import { drain, eventsIn, replay } from '../../cdc/test/records.ts'
+import { changeOf, drain, eventsIn, replay } from '../../cdc/test/records.ts'
 import { type TestDatabase, useDatabase } from './databases.ts'
 
 const TOPIC = 'shop.shop.orders'
@@ -74,6 +74,25 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its MariaDB
     await using second = await database.source('shop', {}, { offsets: first.offsets })
     await expectRepaired(database, second)
     expect(eventsIn(database.topics, TOPIC)).toEqual(['r10', 'r20', 'd10'])
+  })
+
+  it.each([
+    ['code int PRIMARY KEY, owner int', [0, 0]],
+    ['id int, owner int, PRIMARY KEY (owner, id)', [10, 20]],
+  ])('after it is replaced by a table with (%s)', async (columns, deleted) => {
+    await database.empty('x')
+    await createShop(database, KEY)
+    await using run = await database.source('shop')
+    await run.take(4)
+    await database.run(
+      `CREATE TABLE x.next (${columns})`,
+      'INSERT INTO x.next VALUES (20, 2)',
+      'RENAME TABLE shop.orders TO x.old, x.next TO shop.orders',
+    )
+    const deletes = (): readonly unknown[] =>
+      database.topics.map(changeOf).flatMap(([operation, row]) => (operation === 'd' ? Object.values(row!)[0] : []))
+    await expect.poll(() => drain(run).then(() => deletes().toSorted())).toEqual(deleted)
+    await expectRepaired(database, run)
   })
 
   it('after frequent cascades, which share comparisons', async () => {

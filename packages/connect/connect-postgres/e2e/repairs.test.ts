@@ -142,6 +142,13 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
     },
   )
 
+  it('after it is replaced by a table whose key has another name', async () => {
+    await using database = await createDatabase(server, ITEMS.replace('id integer', 'code integer'))
+    await using run = await streaming(await database.read())
+    await database.sql.query(`DROP TABLE items; ${ITEMS}`)
+    await expectRepaired(database, run)
+  })
+
   it('after its slot was lost', async () => {
     await using database = await createDatabase(server, ITEMS)
     const first = await streaming(await database.read())
