@@ -29,7 +29,9 @@ describe.skipIf(!HAS_SERVERS)('applications can update and delete rows without a
     'CREATE TABLE visits (page text, PRIMARY KEY (page) DEFERRABLE)',
     'CREATE TABLE visits (page text) PARTITION BY LIST (page); CREATE TABLE visits_all PARTITION OF visits DEFAULT',
   ]
-  const SETTINGS = [{ 'table.include.list': 'public.orders' }, {}, { 'publish.via.partition.root': 'true' }]
+  // The task would otherwise stop, because it cannot publish the updates of a root without a key.
+  const VIA_ROOT = { 'publish.via.partition.root': 'true', 'reread.exclude.list': 'public.visits' }
+  const SETTINGS = [{ 'table.include.list': 'public.orders' }, {}, VIA_ROOT]
   it.each(KEYLESS)('%s', async (table) => {
     await using database = await createDatabase(server, `${table}; CREATE TABLE orders (id integer PRIMARY KEY)`)
     const { sql, read, properties } = database

@@ -149,6 +149,15 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
     await expectRepaired(database, run)
   })
 
+  it('after a repaired column is dropped and added again', async () => {
+    await using database = await createDatabase(server, ITEMS)
+    await using run = await streaming(await database.read())
+    for (const clauses of ['ADD size integer DEFAULT 5', 'DROP size, ADD size integer']) {
+      await database.sql.query(`ALTER TABLE items ${clauses}`)
+      await expectRepaired(database, run)
+    }
+  })
+
   it('after its slot was lost', async () => {
     await using database = await createDatabase(server, ITEMS)
     const first = await streaming(await database.read())

@@ -47,7 +47,7 @@ interface OpenTable {
 interface Shape {
   /** The table with all its columns, published or not. */
   readonly table: LoggedTable
-  /** A token that changes whenever the publications or their entries for this table change. */
+  /** A token that changes whenever the publications or their entries for this table change, or it gets a column. */
   readonly publications: unknown
 }
 
@@ -61,10 +61,12 @@ interface ChunkDeps extends Pick<StartDeps, 'context' | 'events' | 'publications
 
 /**
  * Selects the versions (`xmin`) of the catalog rows for a table's publications. The result changes whenever those
- * publications change. This is much faster than querying `pg_publication_tables`, which first lists all tables.
+ * publications change. This is much faster than querying `pg_publication_tables`, which first lists all tables. The
+ * count of columns reveals one that was dropped and added again, which has another number.
  */
 const PUBLICATION_VERSIONS = `
   SELECT xmin::text FROM pg_publication WHERE pubname = ANY ($1)
+  UNION ALL SELECT relnatts::text FROM pg_class WHERE oid = $2
   UNION ALL SELECT xmin::text FROM pg_publication_rel WHERE prrelid = $2 ORDER BY 1`
 
 const READ_ONLY = '25006'
