@@ -115,7 +115,15 @@ export class Administrator implements Session {
   editOffsets(edit: (offsets: readonly SourcePosition[]) => readonly SourcePosition[]): void {
     this.announce('edit the offsets')
     this.connector.offsets = edit(this.connector.offsets)
-    if (this.connector.offsets.length === 0) this.topics.mayOverlap = true
+    if (this.connector.offsets.length === 0) this.noteLostOffsets()
+  }
+
+  private noteLostOffsets(): void {
+    const { model, settings } = this
+    this.topics.mayOverlap = true
+    // PostgreSQL's slot shows that the connector has run before, and only a comparison tells what the topics have.
+    if ('slot.name' in settings && !('publication.autocreate.mode' in settings))
+      for (const name of model.capturedNames) model.allow('repair', name)
   }
 
   settle(names: readonly string[]): void {
@@ -296,7 +304,7 @@ export class Administrator implements Session {
     this.topics.clear()
     this.topics.mayLackRows = false
     if (this.readsNoRows) delete this.drawnSettings['snapshot.mode']
-    this.topics.mayOverlap = true
+    this.noteLostOffsets()
     this.settled.clear()
   }
 
