@@ -16,7 +16,8 @@ const ROUNDS = 10
 const TABLES = 20
 /** More rows than the harness buffers, so that a snapshot waits before it reaches the other tables. */
 const BULK = Array.from({ length: 1_100 }, (_, id) => `(${id})`).join()
-const WAIT = { timeout: 30_000, interval: 10 }
+/** A round can repair every table, one at a time, and each table with cascades rests five seconds for every other. */
+const WAIT = { timeout: 120_000, interval: 10 }
 
 class Scenario {
   private readonly database: TestDatabase
