@@ -143,7 +143,11 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its MariaDB
   })
 })
 
-describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (flavour) => {
+describe.skipIf(!HAS_SERVERS).each([
+  ['mysql', 'committed'],
+  ['mariadb', 'committed'],
+  ['mariadb', 'lost in a crash'],
+] as const)('%s, with offsets that are %s', (flavour, fate) => {
   const primary = useDatabase(flavour)
   const replica = useDatabase(flavour, ['--server-id=2', '--log-slave-updates'])
 
@@ -163,6 +167,8 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (flavour
     await replica.run('STOP REPLICA')
     const first = await primary.source('shop')
     await first.take(4)
+    await drain(first)
+    const { offsets: early } = first
     await primary.run('INSERT INTO shop.orders VALUES (30, 1)', 'DELETE FROM shop.orders WHERE id = 10')
     await first.take(3)
     await drain(first)
@@ -171,7 +177,7 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (flavour
 
     await replica.run('RESET REPLICA ALL', 'INSERT INTO shop.orders VALUES (40, 1)')
     replica.topics = primary.topics
-    await using second = await replica.source('shop', {}, { offsets: first.offsets })
+    await using second = await replica.source('shop', {}, { offsets: fate === 'committed' ? first.offsets : early })
     await expectRepaired(replica, second)
   })
 })

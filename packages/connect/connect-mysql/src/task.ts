@@ -46,7 +46,7 @@ import { Snapshot } from './snapshot/snapshot.ts'
 import type { RowsDeps } from './snapshot/table-rows.ts'
 import type { Path } from './statements/alter-table.ts'
 import { readTables, tableCharset, type CurrentTable } from './tables/catalog.ts'
-import { markNewlyIncluded } from './tables/included-tables.ts'
+import { markAtStart } from './tables/included-tables.ts'
 import { missingTables, nameLister, tableFilter } from './tables/table-filter.ts'
 import { type BinlogCoordinates, toCoordinates } from './tables/schema-history.ts'
 import type { TableShape } from './tables/shape.ts'
@@ -199,7 +199,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     await this.events.start({ offsets, listNames: nameLister(database), includes })
     const position = offset && parsePosition(offset)
     const deps = { ...this.rowsDeps(), versions }
-    const lists = await markNewlyIncluded(deps, offsets, position && toCoordinates(position))
+    const lists = await markAtStart(deps, offsets, position && toCoordinates(position))
     // A worker commits only the first batch at once, so that batch must have the first position.
     if (offset === null) this.lists = [...lists]
     else if (lists.length > 0) yield lists

@@ -219,6 +219,8 @@ export class Administrator implements Session {
     await this.end(model.oneIn(2) && !connector.isCommitLate ? 'stop' : 'kill')
     if (!isLagging) await replica.catchUp()
     this.announce(`fail over to a ${isLagging ? 'lagging' : 'current'} replica`)
+    // After a restart, the connector cannot know whether it has delivered changes that the new server lacks.
+    for (const name of model.capturedNames) model.allow('repair', name)
     if (!(await replica.promote()) || isLagging) this.noteLostLog()
     await TRAFFIC.run(table, this)
   }

@@ -1,6 +1,7 @@
 import { capturedNames, createFilter, snapshotFilter, type SourceItem, wantsRows } from '@millrace/cdc'
 import type { SourcePosition, SourceRemoval } from '@millrace/connect'
 import type { MySqlConfig } from '../config.ts'
+import { globalVariable } from '../server/server-state.ts'
 import type { RowsDeps } from '../snapshot/table-rows.ts'
 import type { Path } from '../statements/alter-table.ts'
 import { type CurrentTable, hasRows, readTables } from './catalog.ts'
@@ -12,14 +13,14 @@ interface IncludedDeps extends RowsDeps {
   readonly versions: TableVersions
 }
 
-/** The field of the source partition that stores the include and exclude lists. */
+/** The field of the source partition that stores the lists and the server of the last start. */
 const FIELD = 'include_lists'
 
 /**
- * Compares the include and exclude lists with those of the last run, and marks the tables whose topics lack rows or
- * columns as a result. Returns the offsets that store the change, or nothing if they are the same.
+ * Compares the include and exclude lists and the server with those of the last start, and marks the tables whose topics
+ * may be wrong as a result. Returns the offsets that store the change, or nothing if they are the same.
  */
-export async function markNewlyIncluded(
+export async function markAtStart(
   deps: IncludedDeps,
   offsets: readonly SourcePosition[],
   position: BinlogCoordinates | null,
@@ -28,16 +29,27 @@ export async function markNewlyIncluded(
   const server = config['topic.prefix']
   const lists = JSON.stringify(config, Object.values(LISTS).flat())
   const stored = offsets.find(({ sourcePartition: own }) => own['server'] === server && FIELD in own)
-  const former = stored?.sourceOffset['lists']
-  if (former === lists) return []
-  const offset = { sourcePartition: { server, [FIELD]: true }, sourceOffset: { lists }, endsTransaction: true }
-  if (typeof former !== 'string') return [offset]
+  const serverId = await globalVariable(deps.catalog, 'server_id')
+  const { lists: former, source_server: formerId } = stored?.sourceOffset ?? {}
+  if (former === lists && formerId === serverId) return []
+  const sourceOffset = { lists, source_server: serverId }
+  const offset = { sourcePartition: { server, [FIELD]: true }, sourceOffset, endsTransaction: true }
+  if (position !== null && (formerId ?? serverId) !== serverId) await markAfterFailover(deps)
+  if (typeof former !== 'string' || former === lists) return [offset]
   const formerConfig = { ...config, ...(JSON.parse(former) as Partial<MySqlConfig>) }
   await recordExclusions(deps, formerConfig)
   // Without a position, the next snapshot treats all included tables as having missed changes.
   if (position === null) return [offset]
   await markTables(deps, formerConfig, position)
   return [...deps.versions.changes(), offset]
+}
+
+/** The topics can have changes from after the committed position, which a lagging replica has never received. */
+async function markAfterFailover({ context: { config }, events, catalog, states }: IncludedDeps): Promise<void> {
+  const isIncluded = tableFilter(config, events)
+  for (const { path } of config['snapshot.mode'] === 'initial_only' ? [] : await readTables(catalog))
+    if (isIncluded(path) && !events.signals.has(path))
+      states.mark(path.join('.'), 'missed', 'the task has started on another server')
 }
 
 /** Gives each newly excluded name a recorded state, which shows later that its topic has older rows. */
