@@ -178,6 +178,9 @@ async function usablePosition(
   const gap = (await gapAfter(position, slot, link)) ?? unpublishedAfter(position, slot, deps.publications)
   if (gap === null) {
     await checkUnprovenSlot(position, slot, deps)
+    // The topics can have changes from after the committed offset, which the promoted server has never received.
+    if (deps.last === null && (position.identity ?? link.server).timeline !== link.server.timeline)
+      await markAll(deps, 'the task has started after a failover')
     return position
   }
   if (mode !== 'when_needed' && (mode !== 'always' || deps.last !== null))

@@ -63,7 +63,9 @@ export class Oracle implements Waits {
       for (const [name, what] of topics.needless) throw this.fault('needless reread', name, what)
       if (connector.failure !== null) return comparisons
       this.checkStatus(comparisons)
-      const state = `${topics.count} ${comparisons.map(({ isNamed }) => isNamed).join()}`
+      // A repair that has begun or advanced is progress too, although it may have nothing to write.
+      const repair = /; comparing .*/.exec(connector.status)?.[0] ?? ''
+      const state = `${topics.count} ${repair} ${comparisons.map(({ isNamed }) => isNamed).join()}`
       if (state !== last.state) last = { state, sinceMs: performance.now() }
       const fault = this.findFault(comparisons) ?? (await this.findLeftover())
       if (performance.now() - last.sinceMs < (fault === null ? quietMs : patienceMs)) continue
