@@ -354,8 +354,10 @@ it.skipIf(!HAS_SERVERS)(
     await waiting.stop()
     await sql.query('SELECT pg_promote()')
     await sql.query('INSERT INTO items VALUES (2)')
-    const second = await read({}, { offsets: first.offsets })
+    const logged: object[] = []
+    const second = await read({}, { offsets: first.offsets, log: (_level, _event, fields) => void logged.push(fields) })
     expect(idsOf(await second.take(1))).toEqual([2])
+    expect(logged).toContainEqual({ table: 'public.items', reason: 'the task has started after a failover' })
     await second.commit()
     await second.stop()
     await sql.query('INSERT INTO items VALUES (3)')
