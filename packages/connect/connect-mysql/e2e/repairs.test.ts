@@ -89,9 +89,11 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its MariaDB
       'INSERT INTO x.next VALUES (20, 2)',
       'RENAME TABLE shop.orders TO x.old, x.next TO shop.orders',
     )
-    const deletes = (): readonly unknown[] =>
-      database.topics.map(changeOf).flatMap(([operation, row]) => (operation === 'd' ? Object.values(row!)[0] : []))
-    await expect.poll(() => drain(run).then(() => deletes().toSorted())).toEqual(deleted)
+    const deletes = (): readonly number[] =>
+      database.topics
+        .map(changeOf)
+        .flatMap(([operation, row]) => (operation === 'd' ? Number(Object.values(row!)[0]) : []))
+    await expect.poll(() => drain(run).then(() => deletes().toSorted((one, other) => one - other))).toEqual(deleted)
     await expectRepaired(database, run)
   })
 

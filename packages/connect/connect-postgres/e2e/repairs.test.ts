@@ -91,6 +91,7 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
     await using run = await streaming(await database.read())
     await database.sql.query('DELETE FROM items WHERE id = 1; SELECT pg_stat_force_next_flush()')
     await expectRepaired(database, run)
+    expect(replay(database.topics, TOPIC)).toEqual([{ id: 2, price: 20 }])
   })
 
   it.each([
@@ -147,6 +148,7 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
     await using run = await streaming(await database.read())
     await database.sql.query(`DROP TABLE items; ${ITEMS}`)
     await expectRepaired(database, run)
+    expect(compact(database.topics).map(({ key }) => key?.value)).toEqual([{ id: 1 }, { id: 2 }])
   })
 
   it('after a repaired column is dropped and added again', async () => {
@@ -156,6 +158,7 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
       await database.sql.query(`ALTER TABLE items ${clauses}`)
       await expectRepaired(database, run)
     }
+    expect(changeOf(database.topics.at(-1)!)[1]).toHaveProperty('size', null)
   })
 
   it('after its slot was lost', async () => {
