@@ -1,7 +1,7 @@
 import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { describe, expect, it } from 'vitest'
-import { drain, eventsIn, replay } from '../../cdc/test/records.ts'
+import { changeOf, drain, eventsIn, replay } from '../../cdc/test/records.ts'
 import { type TestDatabase, useDatabase } from './databases.ts'
 
 const TOPIC = 'shop.shop.orders'
@@ -76,6 +76,27 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its MariaDB
     expect(eventsIn(database.topics, TOPIC)).toEqual(['r10', 'r20', 'd10'])
   })
 
+  it.each([
+    ['code int PRIMARY KEY, owner int', [0, 0]],
+    ['id int, owner int, PRIMARY KEY (owner, id)', [10, 20]],
+  ])('after it is replaced by a table with (%s)', async (columns, deleted) => {
+    await database.empty('x')
+    await createShop(database, KEY)
+    await using run = await database.source('shop')
+    await run.take(4)
+    await database.run(
+      `CREATE TABLE x.next (${columns})`,
+      'INSERT INTO x.next VALUES (20, 2)',
+      'RENAME TABLE shop.orders TO x.old, x.next TO shop.orders',
+    )
+    const deletes = (): readonly number[] =>
+      database.topics
+        .map(changeOf)
+        .flatMap(([operation, row]) => (operation === 'd' ? Number(Object.values(row!)[0]) : []))
+    await expect.poll(() => drain(run).then(() => deletes().toSorted((one, other) => one - other))).toEqual(deleted)
+    await expectRepaired(database, run)
+  })
+
   it('after frequent cascades, which share comparisons', async () => {
     await createShop(database, `${OWNED} ON DELETE CASCADE`)
     await database.run(
@@ -124,7 +145,11 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its MariaDB
   })
 })
 
-describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (flavour) => {
+describe.skipIf(!HAS_SERVERS).each([
+  ['mysql', 'committed'],
+  ['mariadb', 'committed'],
+  ['mariadb', 'lost in a crash'],
+] as const)('%s, with offsets that are %s', (flavour, fate) => {
   const primary = useDatabase(flavour)
   const replica = useDatabase(flavour, ['--server-id=2', '--log-slave-updates'])
 
@@ -144,6 +169,8 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (flavour
     await replica.run('STOP REPLICA')
     const first = await primary.source('shop')
     await first.take(4)
+    await drain(first)
+    const { offsets: early } = first
     await primary.run('INSERT INTO shop.orders VALUES (30, 1)', 'DELETE FROM shop.orders WHERE id = 10')
     await first.take(3)
     await drain(first)
@@ -152,7 +179,7 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (flavour
 
     await replica.run('RESET REPLICA ALL', 'INSERT INTO shop.orders VALUES (40, 1)')
     replica.topics = primary.topics
-    await using second = await replica.source('shop', {}, { offsets: first.offsets })
+    await using second = await replica.source('shop', {}, { offsets: fate === 'committed' ? first.offsets : early })
     await expectRepaired(replica, second)
   })
 })

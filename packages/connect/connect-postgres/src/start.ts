@@ -1,4 +1,4 @@
-import { AFTER_GAP } from '@millrace/cdc'
+import { AFTER_GAP, wantsRows } from '@millrace/cdc'
 import { type Logger, pause, type SourceMap } from '@millrace/connect'
 import type { PostgresConfig } from './config.ts'
 import type { Publications } from './publications/own-publications.ts'
@@ -27,7 +27,7 @@ import { closeClient, connect, backendPid } from './server/connection.ts'
 import { LostConnection } from './server/errors.ts'
 import { PendingSnapshot, type TaskDeps, topicsAt } from './snapshot/pending-snapshot.ts'
 import { beginWith } from './snapshot/snapshot.ts'
-import { tableFilter, wantsRows } from './tables/table-filter.ts'
+import { tableFilter } from './tables/table-filter.ts'
 import { publishedTables } from './tables/published-tables.ts'
 import { StoredKeys } from './tables/table-keys.ts'
 
@@ -178,6 +178,9 @@ async function usablePosition(
   const gap = (await gapAfter(position, slot, link)) ?? unpublishedAfter(position, slot, deps.publications)
   if (gap === null) {
     await checkUnprovenSlot(position, slot, deps)
+    // The topics can have changes from after the committed offset, which the promoted server has never received.
+    if (deps.last === null && (position.identity ?? link.server).timeline !== link.server.timeline)
+      await markAll(deps, 'the task has started after a failover')
     return position
   }
   if (mode !== 'when_needed' && (mode !== 'always' || deps.last !== null))

@@ -115,7 +115,15 @@ export class Administrator implements Session {
   editOffsets(edit: (offsets: readonly SourcePosition[]) => readonly SourcePosition[]): void {
     this.announce('edit the offsets')
     this.connector.offsets = edit(this.connector.offsets)
-    if (this.connector.offsets.length === 0) this.topics.mayOverlap = true
+    if (this.connector.offsets.length === 0) this.noteLostOffsets()
+  }
+
+  private noteLostOffsets(): void {
+    const { model, settings } = this
+    this.topics.mayOverlap = true
+    // PostgreSQL's slot shows that the connector has run before, and only a comparison tells what the topics have.
+    if ('slot.name' in settings && !('publication.autocreate.mode' in settings))
+      for (const name of model.capturedNames) model.allow('repair', name)
   }
 
   settle(names: readonly string[]): void {
@@ -211,6 +219,8 @@ export class Administrator implements Session {
     await this.end(model.oneIn(2) && !connector.isCommitLate ? 'stop' : 'kill')
     if (!isLagging) await replica.catchUp()
     this.announce(`fail over to a ${isLagging ? 'lagging' : 'current'} replica`)
+    // After a restart, the connector cannot know whether it has delivered changes that the new server lacks.
+    for (const name of model.capturedNames) model.allow('repair', name)
     if (!(await replica.promote()) || isLagging) this.noteLostLog()
     await TRAFFIC.run(table, this)
   }
@@ -296,7 +306,7 @@ export class Administrator implements Session {
     this.topics.clear()
     this.topics.mayLackRows = false
     if (this.readsNoRows) delete this.drawnSettings['snapshot.mode']
-    this.topics.mayOverlap = true
+    this.noteLostOffsets()
     this.settled.clear()
   }
 
