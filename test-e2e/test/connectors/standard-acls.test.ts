@@ -13,6 +13,7 @@ it.skipIf(!HAS_SERVERS)('a source with its own user and the standard ACLs repair
     kind: 'source-connector',
     user: 'shop',
     name: 'shop',
+    group: 'connect',
     outputs: ['shop.*'],
   })
   const login = await cluster.addApplication({ kind: 'connector', user: 'connect', group: 'connect' })

@@ -26,8 +26,7 @@ function applications(setup: Setup, id: string): readonly Application[] {
   const [group, outputs] = [`workers${id}`, [`out${id}`]]
   const sink = { name: `sink${id}`, topics: [`in${id}`], deadLetterTopic: `dead${id}` }
   const worker = { kind: 'connector', user: `worker${id}`, group } as const
-  if (setup === 'one user') return [{ ...worker, ...sink, outputs, transactionalId: `${group}-*` }]
-  if (setup === 'one user, at least once') return [{ ...worker, ...sink, outputs }]
+  if (setup !== 'a user for each connector') return [{ ...worker, ...sink, outputs }]
   return [
     worker,
     { kind: 'source-connector', user: `source${id}`, name: `source${id}`, outputs, group },

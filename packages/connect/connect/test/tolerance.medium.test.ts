@@ -110,22 +110,22 @@ it.each([
   },
 )
 
-it.each([...FAULTS.entries()])(
-  `writes nothing past the fault %i unless errors are tolerated: seed ${SEED}`,
-  async (kind, fault) => {
-    const name = `strict-${kind}`
+it.each(['enabled', 'disabled'].flatMap((support) => FAULTS.map((fault, kind) => [kind, support, fault] as const)))(
+  `writes nothing past the fault %i unless errors are tolerated: exactly-once %s, seed ${SEED}`,
+  async (kind, support, fault) => {
+    const name = `strict-${kind}-${support}`
     const draw = drawOf(SEED + kind)
     const inputs = Array.from({ length: 30 }, (): Input => VALID).with(draw(1, 20), fault)
     await cluster.client.admin.createTopic({ name, partitions: 1, configs: STRICT_TOPIC })
     await using worker = await startTestWorker(cluster, {
       connectors: [listSource(inputs, draw(1, 30))],
-      properties: { 'group.id': name },
+      properties: { 'group.id': name, 'exactly.once.source.support': support },
     })
     await configure(worker, name, { 'connector.class': 'list', 'value.converter': 'JsonConverter' })
     await expect.poll(() => worker.assignments.runner(name, 0)?.failures, { timeout: 60_000 }).toBeGreaterThan(0)
     const committed = worker.offsets.get(name, {})?.['next'] ?? 0
-    const { latest } = await cluster.client.admin.offsets(name, 0)
-    const keys = new Set((await cluster.records(name, { count: latest })).map(({ key }) => Number(key)))
+    const records = await Array.fromAsync(cluster.client.consumer({ assign: [{ topic: name }], until: 'end' }))
+    const keys = new Set(records.map(({ key }) => Number(key)))
     expect([...keys]).toEqual(Array.from({ length: keys.size }, (_, at) => at))
     expect(keys.size).toBeLessThanOrEqual(inputs.indexOf(fault))
     expect(committed).toBeLessThanOrEqual(keys.size)

@@ -71,7 +71,6 @@ export async function propertiesFor(
     name: '*',
     topics: ['*'],
     outputs: ['*'],
-    ...(more['exactly.once.source.support'] === 'enabled' && { transactionalId: `${group}-*` }),
   } as const
   const login = 'security.protocol' in more ? undefined : await cluster.addApplication?.(application)
   return { ...login?.clientProperties, ...workerProperties(cluster.bootstrap, more) }

@@ -169,7 +169,7 @@ export const WORKER_CONFIG = {
   },
   'exactly.once.source.support': {
     type: 'STRING',
-    default: 'disabled',
+    default: 'enabled',
     oneOf: ['disabled', 'preparing', 'enabled'],
     doc: 'Write the records of source connectors, with their offsets, in transactions where the connector supports it.',
   },

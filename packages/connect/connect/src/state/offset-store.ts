@@ -63,7 +63,7 @@ export class OffsetStore {
     const ids = new Set([...named].flatMap(([name, id]) => (id !== null && before.has(name) ? [id] : [])))
     if ([...named].some(([name, id]) => id === null && before.has(name)))
       this.deps.log.warn(
-        { topic, fix: "millrace acl add --for connector --user WORKER --group GROUP --transactional-id 'GROUP-*'" },
+        { topic, fix: 'millrace acl add --for connector --user WORKER --group GROUP' },
         "waiting for the timeout of an open transaction, because the worker's user may not see its transactional ID",
       )
     if (ids.size > 0) {

@@ -194,12 +194,12 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
       ['topic', '{group}-*', ['create', 'read', 'write', 'describe-configs'], 'Configurations, offsets and statuses'],
       ...SINK,
       SOURCE,
-      ['transactional-id', '{transactionalId}', ['write'], 'Exactly-once sources, with the value `GROUP-*`'],
+      ['transactional-id', '{group}-*', ['write'], 'Exactly-once sources'],
     ],
   },
   'source-connector': {
     description: 'a source connector with its own user',
-    required: ['name', 'outputs'],
+    required: ['name', 'outputs', 'group'],
     grants: [
       SOURCE,
       ['transactional-id', '{group}-{name}-*', ['write'], 'Exactly-once delivery, with the group of the workers'],
