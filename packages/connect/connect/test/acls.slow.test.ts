@@ -194,10 +194,11 @@ const CASES = SETUPS.flatMap((setup) =>
   applications(setup, '')
     .flatMap(aclsFor)
     .map((acl, index) => ({ setup, index, ...acl })),
-).filter(({ setup, principal, resourceName, operation }) => {
+).filter(({ setup, principal, resourceType, resourceName, operation }) => {
   // Only a database source reads and reconfigures its output.
   if (resourceName === 'out' && ['read', 'describe-configs', 'alter-configs'].includes(operation)) return false
-  if (setup === 'one user, at least once') return operation === 'write' && resourceName !== 'dead'
+  if (setup === 'one user, at least once')
+    return operation === 'write' && resourceType === 'topic' && resourceName !== 'dead'
   return setup === 'one user' || principal !== 'User:worker'
 })
 

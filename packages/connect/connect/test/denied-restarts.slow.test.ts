@@ -18,6 +18,8 @@ const WAIT = { interval: 100, timeout: 60_000 }
 async function startWorker(group: string, connector: Connector): Promise<Worker> {
   const properties = {
     'group.id': group,
+    // A transaction would hide the repeated records.
+    'exactly.once.source.support': 'disabled',
     'offset.storage.partitions': '1',
     'status.storage.partitions': '1',
     'offset.flush.interval.ms': '60000',
