@@ -93,11 +93,7 @@ export class Administrator implements Session {
 
   readonly migrate = async (...statements: readonly string[]): Promise<void> => {
     const { model, database } = this
-    if (database.hasTransactionalDdl && model.oneIn(2)) {
-      const text = statements.join('; ')
-      for (const [, name = ''] of text.matchAll(/UPDATE (\S+) SET/g)) model.trace('backfill', name)
-      return this.run(text)
-    }
+    if (database.hasTransactionalDdl && model.oneIn(2)) return this.run(statements.join('; '))
     for (const [at, statement] of statements.entries()) {
       if (at > 0 && model.oneIn(8)) await this.wait()
       await this.run(statement)

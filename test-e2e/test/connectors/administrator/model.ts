@@ -46,7 +46,6 @@ export class Model {
   readonly hasOddNames: boolean
   /** A permission never expires, because a connector may take any time to notice a change. */
   private readonly allowed = { repair: new Set<string>(), reread: new Set<string>() }
-  private readonly traces = { backfill: new Set<string>(), rebuild: new Set<string>() }
   private readonly names: readonly string[]
   private readonly unusedNames: string[]
   private counter = 0
@@ -114,15 +113,6 @@ export class Model {
   /** Notes that the log does not tell all that happened to these tables. */
   harm(...tables: readonly Pick<Table, 'name'>[]): void {
     for (const { name } of tables) for (const names of Object.values(this.allowed)) names.add(name)
-  }
-
-  /**
-   * Notes a transaction that alters a column and updates rows, or a rebuild such as VACUUM FULL. In PostgreSQL, the two
-   * together leave the same traces as a conversion of the column, so they permit a repair.
-   */
-  trace(kind: 'backfill' | 'rebuild', name: string): void {
-    this.traces[kind].add(name)
-    if (Object.values(this.traces).every((names) => names.has(name))) this.allow('repair', name)
   }
 
   allows(reaction: Reaction, name: string): boolean {

@@ -91,9 +91,8 @@ export const STEPS = stepsOf(
           'ANALYZE',
           'REINDEX TABLE',
         ])
-        if (command === 'VACUUM FULL') model.trace('rebuild', table.name)
-        // A rebuilt partition that has only recent rows looks like one that was truncated first.
-        if (command === 'VACUUM FULL' && isPartitioned(table) && isViaRoot(session)) model.allow('repair', table.name)
+        // A rebuilt table that has only recent rows looks like one that was truncated or rewritten first.
+        if (command === 'VACUUM FULL') model.allow('repair', table.name)
         await session.run(`${command} ${table.name}`)
       },
     },
@@ -102,7 +101,7 @@ export const STEPS = stepsOf(
       fits: isPlain,
       async run({ name }, { model, run }) {
         const index = `index_${model.next()}`
-        model.trace('rebuild', name)
+        model.allow('repair', name)
         await run(`CREATE INDEX CONCURRENTLY ${index} ON ${name} (id DESC)`, `CLUSTER ${name} USING ${index}`)
       },
     },

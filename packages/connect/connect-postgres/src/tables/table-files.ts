@@ -73,9 +73,6 @@ const REWRITE = `
     pg_relation_size(c.oid) > 0 AS "hasPages", pg_stat_get_tuples_inserted(c.oid) > 0 AS "hasInserts",
     (SELECT coalesce(max(attnum), 0) FROM pg_attribute a WHERE attrelid = c.oid AND attnum > $2 AND a.xmin = rewrite.id)
       AS "alteredColumn",
-    ARRAY(SELECT a.xmin::text FROM pg_attribute a JOIN pg_attribute creation USING (attrelid)
-      WHERE attrelid = c.oid AND creation.attnum = -1 AND a.attnum BETWEEN 1 AND $3 AND NOT a.attisdropped
-        AND NOT a.xmin = creation.xmin AND age(a.xmin) BETWEEN 0 AND age($4::text::xid)) AS alterations,
     ${IS_TRUNCATED} AS "isTruncated",
     has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(relnamespace, 'USAGE')
       AND NOT row_security_active(c.oid) AS "isReadable"
@@ -92,8 +89,6 @@ interface Rewrite {
   readonly hasInserts: boolean
   /** The last column that the transaction has changed, or 0. */
   readonly alteredColumn: number
-  /** The recent transactions that have altered one of the first `$3` columns. A later VACUUM FULL leaves this trace. */
-  readonly alterations: readonly string[]
   /**
    * Whether the next file number belongs to the table too. Only TRUNCATE does that: VACUUM FULL and CLUSTER spend the
    * next two numbers on the row types of their temporary table.
@@ -103,8 +98,8 @@ interface Rewrite {
 }
 
 const SAMPLE = (table: string): string => `
-  SELECT max(id::text) FILTER (WHERE id = $1::text::xid OR id::text = ANY ($2)) AS writer,
-    bool_or(age(id) NOT BETWEEN 0 AND greatest(age($1::text::xid), age($3::text::xid))) AS "hasOlder"
+  SELECT bool_or(id = $1::text::xid) AS "isRewritten",
+    bool_or(age(id) NOT BETWEEN 0 AND greatest(age($1::text::xid), age($2::text::xid))) AS "hasOlder"
   FROM (SELECT xmin AS id FROM ONLY ${table} LIMIT 1000) sample`
 
 /**
@@ -310,10 +305,9 @@ async function findChange(sql: Client, id: number, comparison: Comparison): Prom
   const hasNewFile = file !== oldFile && file !== id && tablespace === oldTablespace
   const newColumn = column > oldColumn ? column : 0
   if (newColumn === 0 && !hasNewFile) return null
-  const values = [id, oldColumn, knownColumns ?? 0, horizon]
-  const [found] = (await sql.query<Rewrite>(queryWithTimeout(REWRITE, values))).rows
+  const [found] = (await sql.query<Rewrite>(queryWithTimeout(REWRITE, [id, oldColumn]))).rows
   if (found === undefined) return null
-  const { name, transaction, rowEstimate, hasPages, alteredColumn, alterations, isTruncated, isReadable } = found
+  const { name, transaction, rowEstimate, hasPages, alteredColumn, isTruncated, isReadable } = found
   // A rewrite copies the default of a new column into the rows, and updates that column's catalog row.
   const copiedColumn = hasNewFile && alteredColumn > (knownColumns ?? Infinity) ? alteredColumn : 0
   const filledColumn = hasPages ? Math.max(newColumn, copiedColumn) : 0
@@ -324,12 +318,11 @@ async function findChange(sql: Client, id: number, comparison: Comparison): Prom
   // A truncation of the whole table explains only the files that its own transaction has created.
   const emptied = { ...filled, rewrite: Number(transaction), isReplaced: true }
   if (!isReadable) return isPartition && (isTruncated || rowEstimate < 0) ? emptied : filled
-  const { rows } = await sql.query<{ writer: string | null; hasOlder: boolean | null }>(
-    queryWithTimeout(SAMPLE(name), [transaction, alterations, horizon]),
+  const { rows } = await sql.query<{ isRewritten: boolean | null; hasOlder: boolean | null }>(
+    queryWithTimeout(SAMPLE(name), [transaction, horizon]),
   )
-  const { writer = null, hasOlder = null } = rows[0] ?? {}
-  if (writer !== null) return { ...filled, rewrite: Number(writer), isReplaced: true }
-  // VACUUM FULL erases the traces of a truncation, so only a row from before the last search rules one out.
-  const mayBeTruncated = hasOlder !== true && (hasPages || found.hasInserts || rowEstimate !== 0)
-  return isPartition && (isTruncated || mayBeTruncated) ? emptied : filled
+  if (rows[0]?.isRewritten === true) return emptied
+  if (isTruncated) return isPartition ? emptied : filled
+  // VACUUM FULL erases the traces of a truncation or rewrite, so only a row from before the last search rules them out.
+  return rows[0]?.hasOlder !== true && (hasPages || found.hasInserts || rowEstimate !== 0) ? emptied : filled
 }
