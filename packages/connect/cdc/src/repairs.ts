@@ -204,9 +204,9 @@ export class Repairs {
     await using comparison = yield* this.compare(job)
     const { surplus, foreign } = comparison.counts
     const keepsSurplus = surplus > 0 && skipsTruncates && !reasons.includes('requested')
-    const isReplaced = reasons.includes('rekeyed') || reasons.includes('former')
     // Only a truncate event removes the rows without a key, such as those of a table that was dropped.
-    const truncates = comparison.hasKeylessRows && isReplaced && !skipsTruncates && this.wantsMissing(job)
+    const mayBeOwn = reasons.some((reason) => leavesSurplus(reason) && reason !== 'cascaded' && reason !== 'requested')
+    const truncates = comparison.hasKeylessRows && mayBeOwn && !skipsTruncates && this.wantsMissing(job)
     // A sink may still have the former key, so that its delete events also remove rows that have the new one.
     const hasNewKey = reasons.includes('rekeyed') && !this.isCascade(table)
     if (truncates || (hasNewKey && surplus > 0)) states.setOutdated(table, markId, true)
