@@ -297,6 +297,18 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     expect(words([...records, ...(await session(offsets)).records])).toBe('t r3 c4')
   })
 
+  it('empties the topic for a repair of a table that loses its key later in the binlog', async () => {
+    const mark = {
+      sourcePartition: { server: 'shop', stale_table: 'shop.t' },
+      sourceOffset: { id: 'earlier', reasons: 'altered' },
+    }
+    const first = await begin('INSERT INTO t VALUES (2, 20)')
+    await sql('DELETE FROM t WHERE id = 1', 'ALTER TABLE t DROP PRIMARY KEY')
+    const tables = { 'table.include.list': SETTINGS['table.include.list'] }
+    await using run = await database.source('shop', tables, { offsets: [...first, mark] })
+    expect(words(await caughtUp(run))).toMatch(/\bt r2$/)
+  })
+
   it('has all rows of a table that is swapped in while a snapshot reads another one', async () => {
     const many = Array.from({ length: 4_000 }, (_, id) => `(${id}, repeat('x', 100))`).join()
     const copy = ['CREATE TABLE copy (id int PRIMARY KEY, a text)', "INSERT INTO copy VALUES (2, 'two')"]

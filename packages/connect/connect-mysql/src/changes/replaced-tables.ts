@@ -143,8 +143,12 @@ export class ReplacedTables {
     })
     // Also truncate before repeating an interrupted read of a keyless table. Without keys, the rows would be
     // duplicated.
-    if (truncates || (withRows && isKeyless && change.isRepeated))
-      yield this.truncation(path, change.shape ?? view.tables[0]?.shape ?? versions.known(path), cause)
+    if (truncates || (withRows && isKeyless && change.isRepeated)) {
+      const present = view.tables[0]?.shape
+      // The rows decide whether the event is needed, because the table may have lost its key since the statement.
+      const shape = withRows && present?.key.length === 0 ? present : (change.shape ?? present)
+      yield this.truncation(path, shape ?? versions.known(path), cause)
+    }
     // Mark the table only now, because a truncate event clears its marks.
     if (isUnreadable) states.mark(path.join('.'), 'missed', UNREADABLE)
     if (!withRows && !(isCovered && snapshotFilter(context.config, events)(change))) return
