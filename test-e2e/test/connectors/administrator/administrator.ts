@@ -280,6 +280,7 @@ export class Administrator implements Session {
     await connector.end(how)
     this.announce(how)
     if (how === 'kill') this.topics.mayRepeat = true
+    if (connector.offsets.length === 0) this.noteLostOffsets()
     this.interruptFirstReads()
   }
 
