@@ -11,17 +11,15 @@ export function heapFlags(command: string | undefined): readonly string[] {
   // These commands build large object trees, which a small young generation would copy repeatedly.
   if (command === 'plan' || command === 'apply' || command === 'export') return []
   return [
-    // A Connect worker uses a smaller heap and collects it more often. That saves 20% of its memory for about 17% more
-    // CPU time.
-    `--heap-growing-percent=${command === 'connect' ? 50 : 200}`,
+    '--heap-growing-percent=200',
     '--semi-space-growth-factor=1',
     // Disable parallel scavenges: the young generation is so small that a scavenge ends before a helper thread wakes
     // up. Also disable early scavenges between events, which would only add GC runs.
     '--no-parallel-scavenge',
     '--no-minor-gc-task',
     // In so small a young generation, the records of one batch look long-lived. V8 would then allocate all later ones
-    // in the old generation, which causes a full GC every few seconds while a node indexes scheduled records.
-    ...(command === 'server' ? ['--no-allocation-site-pretenuring'] : []),
+    // in the old generation, which causes a full GC every few seconds while a node or a Connect worker is busy.
+    ...(command === 'server' || command === 'connect' ? ['--no-allocation-site-pretenuring'] : []),
   ]
 }
 
