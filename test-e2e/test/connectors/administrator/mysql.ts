@@ -178,6 +178,8 @@ function stepsFor(flavour: Flavour): readonly Step[] {
         async run(table, session) {
           await session.stop({ forgetsPosition: true })
           session.model.harm(...session.model.capturedNames.map((name) => ({ name })))
+          // An excluded table can be included before the connector has stored a position again.
+          for (const name of session.model.excluded) session.model.allow('repair', name)
           await TRAFFIC.run(table, session)
         },
       },
