@@ -207,6 +207,9 @@ export const EVENT_KEYS = {
 
 export type EventConfig = ConfigOf<typeof EVENT_KEYS>
 
+/** Each connector defines its own snapshot modes. */
+export type SnapshotConfig = EventConfig & { readonly 'snapshot.mode': string }
+
 /** Whether the topics of all tables get truncate events. By default, only those of tables without a key do. */
 export function writesTruncates(config: EventConfig): boolean {
   return config['skipped.operations']?.includes('t') === false

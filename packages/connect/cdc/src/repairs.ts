@@ -1,10 +1,11 @@
 import { errorMessage, pluralize } from '@millrace/base'
 import type { SourceContext, SourcePosition, SourceRemoval, TableComparison } from '@millrace/connect'
 import { type ChunkSource, type DescribedTable, TableLocked } from './chunks.ts'
+import type { SnapshotConfig } from './config.ts'
 import { type ChunkRequest, type ClosedWindow, IncrementalSnapshot, type RowKey } from './incremental-snapshot.ts'
 import { createFilter } from './names.ts'
 import { RepairRequests } from './repair-requests.ts'
-import { type SnapshotConfig, wantsRows } from './snapshots.ts'
+import { wantsRows } from './snapshots.ts'
 import { leavesSurplus, type Reason, type TableStates } from './table-states.ts'
 
 /** The database's part of a repair. A chunk must reflect all changes that were streamed, or say which it may miss. */

@@ -1,11 +1,8 @@
 import type { Properties } from '@millrace/connect'
 import type { ChangeEvents } from './change-events.ts'
-import { type EventConfig, SELECT_OVERRIDES } from './config.ts'
+import { type EventConfig, SELECT_OVERRIDES, type SnapshotConfig } from './config.ts'
 import { createFilter, compileMatchIndex } from './names.ts'
 import type { Row, SourceItem, Table } from './types.ts'
-
-/** Each connector defines its own snapshot modes. */
-export type SnapshotConfig = EventConfig & { readonly 'snapshot.mode': string }
 
 /** Whether `snapshot.mode` asks for the rows that a table had before it was captured. */
 export function wantsRows({ 'snapshot.mode': mode }: SnapshotConfig): boolean {

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import type { Logger, SourceMap, SourcePosition, SourceRemoval } from '@millrace/connect'
+import type { SnapshotConfig } from './config.ts'
 import { compilePattern, type Pattern } from './names.ts'
-import type { SnapshotConfig } from './snapshots.ts'
 import { TableRecords } from './table-records.ts'
 
 /** The offset field that marks an unfinished snapshot as the recovery from a gap in the database's log. */

@@ -5,8 +5,7 @@ import { INSUFFICIENT_PRIVILEGE } from '../server/errors.ts'
 import { IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
 import { isInRecovery } from '../server/visibility.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
-import { fromClause } from '../tables/published-tables.ts'
-import { IS_WHOLE } from '../tables/replica-identity.ts'
+import { fromClause, IS_WHOLE } from '../tables/published-tables.ts'
 import { inBatches, runTableDdl } from '../tables/table-ddl.ts'
 import {
   changeUnread,

@@ -5,8 +5,8 @@ import type { PostgresConfig } from '../config.ts'
 import type { OwnPublications } from '../publications/own-publications.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 import { IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
-import { leafPartitionsSql, qualifiedName } from './published-tables.ts'
-import { HAS_VIRTUAL_COLUMN, IS_WHOLE } from './replica-identity.ts'
+import { IS_WHOLE, leafPartitionsSql, qualifiedName } from './published-tables.ts'
+import { HAS_VIRTUAL_COLUMN } from './replica-identity.ts'
 import { commitTableDdl, runTableDdl, type TableRef } from './table-ddl.ts'
 
 const IDENTITIES: Readonly<Record<string, string>> = { DEFAULT: 'd', FULL: 'f', NOTHING: 'n', INDEX: 'i' }

@@ -1,5 +1,6 @@
 import { type Client, DatabaseError, escapeIdentifier, escapeLiteral } from 'pg'
 import type { LoggedTable } from './catalog.ts'
+import { HAS_IDENTITY } from './replica-identity.ts'
 
 /** A table in a publication. */
 export interface PublishedTable {
@@ -113,3 +114,11 @@ export function leafPartitionsSql(id: string): string {
 export function qualifiedName({ path }: Pick<PublishedTable, 'path'>): string {
   return path.map((name) => escapeIdentifier(name)).join('.')
 }
+
+/**
+ * Whether all changes of the table `c` can be published. A partitioned table also needs a primary key, which future
+ * partitions will inherit.
+ */
+export const IS_WHOLE = `CASE relkind WHEN 'r' THEN ${HAS_IDENTITY('c')} ELSE
+  EXISTS (SELECT 1 FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate) AND NOT EXISTS
+    (SELECT 1 FROM pg_class part WHERE part.oid IN (${leafPartitionsSql('c.oid')}) AND NOT ${HAS_IDENTITY('part')}) END`

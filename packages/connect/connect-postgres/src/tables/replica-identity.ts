@@ -1,5 +1,3 @@
-import { leafPartitionsSql } from './published-tables.ts'
-
 /** The SQL condition that a table has a replica identity index. */
 export const IDENTITY_INDEX = (table: string): string =>
   `EXISTS (SELECT 1 FROM pg_index WHERE indrelid = ${table}.oid AND indisvalid AND indimmediate
@@ -12,11 +10,3 @@ export const HAS_VIRTUAL_COLUMN = (table: string): string =>
 /** Whether PostgreSQL allows updates and deletes on a published table. */
 export const HAS_IDENTITY = (table: string): string =>
   `((${table}.relreplident = 'f' AND NOT ${HAS_VIRTUAL_COLUMN(table)}) OR ${IDENTITY_INDEX(table)})`
-
-/**
- * Whether all changes of the table `c` can be published. A partitioned table also needs a primary key, which future
- * partitions will inherit.
- */
-export const IS_WHOLE = `CASE relkind WHEN 'r' THEN ${HAS_IDENTITY('c')} ELSE
-  EXISTS (SELECT 1 FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate) AND NOT EXISTS
-    (SELECT 1 FROM pg_class part WHERE part.oid IN (${leafPartitionsSql('c.oid')}) AND NOT ${HAS_IDENTITY('part')}) END`
