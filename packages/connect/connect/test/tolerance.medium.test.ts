@@ -124,8 +124,9 @@ it.each(['enabled', 'disabled'].flatMap((support) => FAULTS.map((fault, kind) =>
     await configure(worker, name, { 'connector.class': 'list', 'value.converter': 'JsonConverter' })
     await expect.poll(() => worker.assignments.runner(name, 0)?.failures, { timeout: 60_000 }).toBeGreaterThan(0)
     const committed = worker.offsets.get(name, {})?.['next'] ?? 0
-    const records = await Array.fromAsync(cluster.client.consumer({ assign: [{ topic: name }], until: 'end' }))
-    const keys = new Set(records.map(({ key }) => Number(Buffer.from(key ?? []).toString())))
+    const keys = new Set<number>()
+    for await (const { key } of cluster.client.consumer({ assign: [{ topic: name }], until: 'end' }))
+      keys.add(Number(Buffer.from(key ?? []).toString()))
     expect([...keys]).toEqual(Array.from({ length: keys.size }, (_, at) => at))
     expect(keys.size).toBeLessThanOrEqual(inputs.indexOf(fault))
     expect(committed).toBeLessThanOrEqual(keys.size)
