@@ -1,4 +1,4 @@
-/** A FIFO queue. Unlike that of a long array, its `shift` does not move the other items each time. */
+/** A FIFO queue whose `shift` takes amortized constant time. `Array.prototype.shift` copies a long array. */
 export class Fifo<T> {
   private readonly items: (T | undefined)[] = []
   private from = 0

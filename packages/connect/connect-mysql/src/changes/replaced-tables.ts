@@ -145,7 +145,7 @@ export class ReplacedTables {
     // duplicated.
     if (truncates || (withRows && isKeyless && change.isRepeated)) {
       const present = view.tables[0]?.shape
-      // The rows decide whether the event is needed, because the table may have lost its key since the statement.
+      // By default only a table without a key gets a truncate event, and the key may have been dropped since.
       const shape = withRows && present?.key.length === 0 ? present : (change.shape ?? present)
       yield this.truncation(path, shape ?? versions.known(path), cause)
     }

@@ -42,7 +42,7 @@ export interface Feed {
 /** Reads a partition with a consumer of its own. */
 export function openFeed(client: Client, { topic, partition, offset }: InputPosition, maxBytes = Infinity): Feed {
   const prefetchBytes = Math.ceil(Math.min(maxBytes, PREFETCH_BYTES))
-  // A small batch is processed before the garbage collector has to copy it, unless a merge keeps it to look ahead.
+  // Small batches rarely survive a minor GC. They do not help a shared reader, whose batches stay in the lookahead.
   const maxBatchRecords = maxBytes === Infinity ? 500 : undefined
   const consumer = client.consumer({ assign: [{ topic, partition, from: { offset } }], prefetchBytes, maxBatchRecords })
   const batches = consumer.batches({ includeEmpty: true })[Symbol.asyncIterator]()

@@ -30,9 +30,9 @@ class Queue {
   indexed = 0
   /** How much of the partition was added. */
   position = 0
-  /** The timestamp of the task's last record, and the position from which those of its records never decrease. */
+  /** The timestamp of the task's last record, and the position from which its records are sorted by timestamp. */
   readonly sorted = { timestamp: -Infinity, from: 0 }
-  /** The fetched batches from that of the first entry on, with the records of all tasks. */
+  /** The fetched batches that contain the entries, with the records of all tasks. */
   readonly fetched: (readonly ConsumedRecord[])[] = []
   /** The median timestamp in the lookahead, and the offset at which it is computed again. */
   median = { timestamp: Infinity, until: 0 }
@@ -140,7 +140,7 @@ export class MergeOrder {
     if (ofKey?.length === 0) this.keys.delete(latin1(key as Uint8Array))
   }
 
-  /** Adds the records that have arrived since the last call to `keys`. */
+  /** Adds the entries that are not indexed yet to `keys`. */
   private index(): void {
     for (const [partition, queue] of this.queues.entries())
       while (queue.indexed < queue.entries.length) {
@@ -165,7 +165,7 @@ export class MergeOrder {
   }
 }
 
-/** Returns the median for the next quarter of the records, or Infinity if none of them is newer, which saves a sort. */
+/** Returns the median timestamp after `offset`. Skips the sort if no record in the next quarter is above the median. */
 function medianBehind({ fetched }: Queue, offset: number): Queue['median'] {
   const records = ([] as ConsumedRecord[]).concat(...fetched)
   const from = records.findIndex((other) => other.offset >= offset)
