@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { type Properties, type RecordToPut, runSink, runSource, type SourcePosition } from '@millrace/connect'
-import { expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { jdbcSink, jdbcSource } from '../src/index.ts'
 
 type Row = { readonly id: number; readonly name?: string } | null
@@ -74,6 +74,49 @@ it('a sink rejects an update or delete without a key if no row has its old value
   const changes = [event('u', { id: 1, name: 'A' }, { id: 1, name: 'b' }), event('d', { id: 2, name: 'a' }, null)]
   await run.put(changes.map(({ topic, value }) => ({ topic, value })))
   expect([rows(), run.rejected.map(({ record }) => record.offset)]).toEqual(['1a', [0, 1]])
+})
+
+describe('a change without a key from a Millrace source that does not fit the table', () => {
+  const TABLE = "CREATE TABLE users (id INTEGER, name TEXT); INSERT INTO users VALUES (1, 'a')"
+  const own = (op: string, before: Row, after: Row, table = 'users'): RecordToPut => ({
+    topic: 'users',
+    value: { schema: null, value: { op, before, after, source: { table } } },
+    headers: [{ key: '__connect.writer', schema: null, value: 'connect/source' }],
+  })
+  const CHANGES = [own('c', null, { id: 2, name: 'b' }), own('d', { id: 1, name: 'A' }, null)]
+  const LATER = own('c', null, { id: 3, name: 'c' })
+  const RELOAD = [own('t', null, null), own('r', null, { id: 4, name: 'd' })]
+
+  it.each([1, 2, 3, 5])('waits for the truncate event, in batches of %d', async (size) => {
+    const { url, rows } = openFile(TABLE)
+    await using run = await runSink(jdbcSink, { 'connection.url': url, 'batch.size': String(size) })
+    await run.put([...CHANGES, LATER, ...RELOAD])
+    expect([rows(), run.rejected, await run.flush()]).toMatchObject(['4d', [], [{ offset: 5 }]])
+  })
+
+  it('holds back its offset and the later changes, and fails the task if no truncate event follows', async () => {
+    const { url, rows } = openFile(TABLE)
+    await using run = await runSink(jdbcSink, { 'connection.url': url })
+    await run.put([...CHANGES, LATER])
+    expect([rows(), await run.flush()]).toMatchObject(['1a 2b', [{ offset: 1 }]])
+    expect(run.reports.statuses.at(-1)).toMatch(/^waiting for a truncate event in users; warning: offset 1 /)
+    using _ = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 61_000)
+    await expect(run.flush()).rejects.toThrow('no row of users has its old values')
+  })
+
+  it('fails the task before it skips a record of another table', async () => {
+    const { url } = openFile(TABLE)
+    await using run = await runSink(jdbcSink, { 'connection.url': url })
+    const records = [...CHANGES, own('c', null, { id: 3, name: 'c' }, 'guests'), ...RELOAD]
+    await expect(run.put(records)).rejects.toThrow('no row of users has its old values')
+  })
+
+  it('is rejected at once if errors are tolerated', async () => {
+    const { url, rows } = openFile(TABLE)
+    await using run = await runSink(jdbcSink, { 'connection.url': url, 'errors.tolerance': 'all' })
+    await run.put([...CHANGES, LATER])
+    expect([rows(), run.rejected.length]).toEqual(['1a 2b 3c', 1])
+  })
 })
 
 it('a sink rejects an update without a key that lacks the old values', async () => {

@@ -1,6 +1,6 @@
 // The rules that decide whether a record was applied before.
 import type { SinkRecord } from '@millrace/connect'
-import { isRepaired } from './change-event.ts'
+import { isFromMillrace } from './change-event.ts'
 import type { ParsedRecord } from './key-changes.ts'
 import { NO_CHANGES, type RecentChanges, upgraded } from './recent-changes.ts'
 import { advancePosition, isBefore, isSamePosition, type LogPosition } from './source-position.ts'
@@ -91,7 +91,7 @@ export function rowNumber(
   last: Applied,
 ): number | undefined {
   if (found === null || (record.key.value ?? null) !== null) return undefined
-  if (isRepaired(record)) return Number(event.source?.['row'] ?? 0)
+  if (isFromMillrace(record)) return Number(event.source?.['row'] ?? 0)
   const isFirst = !isSamePosition(found, last.position) || (event.hasOldRow && 'lsn' in (event.source ?? {}))
   return isFirst ? 0 : (last.row ?? -1) + 1
 }

@@ -46,7 +46,7 @@ export type RecordKind = 'keyed-change' | 'other'
 export function recordKind(record: SinkRecord, before: RecordKind): RecordKind {
   const { key, value } = record
   if ((key.value ?? null) === null) return 'other'
-  if (key.schema === null && isFields(key.value) && isRepaired(record)) return 'keyed-change'
+  if (key.schema === null && isFields(key.value) && isFromMillrace(record)) return 'keyed-change'
   if (isTombstone(record)) return hasEventNames(record, null) ? 'keyed-change' : before
   const isEvent = hasEventNames(record, value) || (isFields(value.value) && isEnvelope(value.schema, value.value))
   return isEvent ? 'keyed-change' : 'other'
@@ -57,9 +57,14 @@ export function hasEventNames({ key }: SinkRecord, row: Pick<Data, 'schema'> | n
   return /(^|\.)Key$/.test(key.schema?.name ?? '') && (row === null || /(^|\.)Value$/.test(row.schema?.name ?? ''))
 }
 
-/** Whether the record's source writes rows again if a schema change has given them other values or keys. */
-export function isRepaired({ headers }: SinkRecord): boolean {
+/** Whether a Millrace source wrote the record. It writes rows again if DDL has given them other values or keys. */
+export function isFromMillrace({ headers }: SinkRecord): boolean {
   return headers.some(({ key }) => key === '__connect.writer')
+}
+
+/** Returns the fields of a `source` block that identify the table, as JSON. */
+export function sourceTableOf(source: Fields | null): string {
+  return JSON.stringify(source, ['name', 'db', 'schema', 'table'])
 }
 
 function unwrapEnvelope(envelope: Schema | null, event: Fields): ChangeEvent {

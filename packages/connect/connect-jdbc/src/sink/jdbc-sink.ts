@@ -27,6 +27,7 @@ import {
 import { TableNames } from './table-names.ts'
 import { TableTopics } from './table-topics.ts'
 import { Tables } from './tables.ts'
+import { TruncateWaits, WaitBegun } from './truncate-waits.ts'
 import { JdbcVerifier } from './verifier.ts'
 
 /**
@@ -59,6 +60,7 @@ class JdbcSinkTask extends KeyChangeTask implements SinkTask<SinkConfig> {
   private settings!: SinkSettings
   private session: Session | null = null
   private progress: Progress | null = null
+  private waits!: TruncateWaits
   private writers!: Readonly<Record<RecordKind, RecordWriter>>
   /** The kind of each partition's last record. */
   private readonly kinds = new WeakMap<TopicPartition, RecordKind>()
@@ -77,7 +79,8 @@ class JdbcSinkTask extends KeyChangeTask implements SinkTask<SinkConfig> {
     const shared = { session, context, tables: new Tables(settings, session, context.log) }
     this.progress = settings.progressTable === null ? null : new Progress(settings.progressTable, shared)
     const topics = new TableTopics(this.progress, settings.tableFormat, context.properties)
-    const deps = { ...shared, progress: this.progress, names: new TableNames(settings), topics }
+    this.waits = new TruncateWaits(context, settings)
+    const deps = { ...shared, progress: this.progress, names: new TableNames(settings), topics, waits: this.waits }
     const forOthers = sinkSettings(context.config, context.properties, 'other')
     const writer = new RecordWriter(settings, deps)
     const isSame = (['mode', 'keyMode', 'deletes'] as const).every((key) => forOthers[key] === settings[key])
@@ -94,8 +97,14 @@ class JdbcSinkTask extends KeyChangeTask implements SinkTask<SinkConfig> {
   }
 
   override async flush(): Promise<readonly SinkOffset[]> {
+    this.waits.check()
     await this.saveCommitted()
     return super.flush()
+  }
+
+  override close(partitions: readonly TopicPartition[]): readonly SinkOffset[] {
+    this.waits.close(partitions)
+    return super.close(partitions)
   }
 
   committed(offsets: readonly SinkOffset[]): void {
@@ -108,6 +117,15 @@ class JdbcSinkTask extends KeyChangeTask implements SinkTask<SinkConfig> {
   }
 
   protected async store(records: readonly SinkRecord[]): Promise<void> {
+    for (let open = this.waits.filter(records); ; open = this.waits.filter(open.filter((one) => !this.done.has(one))))
+      try {
+        return await this.write(open)
+      } catch (error) {
+        if (!(error instanceof WaitBegun)) throw error
+      }
+  }
+
+  private async write(records: readonly SinkRecord[]): Promise<void> {
     for (const [writer, own] of this.splitByWriter(records)) {
       this.isWriting = true
       await writer.store(own, this.whole).finally(() => (this.isWriting = false))

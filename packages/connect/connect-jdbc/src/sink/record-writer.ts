@@ -18,7 +18,7 @@ import {
 } from '../database/database.ts'
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
-import { type ChangeEvent, changeEvent, isRepaired } from './change-event.ts'
+import { type ChangeEvent, changeEvent, isFromMillrace } from './change-event.ts'
 import { type Change, ChangeWriter, RolledBackByRejection } from './change-writer.ts'
 import { type ChangeRecords, joinAcross, joinKeyChanges, type ParsedRecord } from './key-changes.ts'
 import { type Layout, Layouts } from './layout.ts'
@@ -29,6 +29,7 @@ import type { TableNames } from './table-names.ts'
 import type { TableTopics } from './table-topics.ts'
 import type { TableChange, Tables } from './tables.ts'
 import { NeedsChange, Target } from './target.ts'
+import type { TruncateWaits } from './truncate-waits.ts'
 import { WriteOrder } from './write-order.ts'
 
 /** A parsed record, with the table that it changes. */
@@ -56,6 +57,7 @@ export interface WriterDeps extends SinkDeps {
   readonly progress: Progress | null
   readonly names: TableNames
   readonly topics: TableTopics
+  readonly waits: TruncateWaits
 }
 
 /** Thrown to abort the transaction, so that a step can run outside of it. */
@@ -76,6 +78,7 @@ export class RecordWriter {
   private readonly progress: Progress | null
   private readonly names: TableNames
   private readonly topics: TableTopics
+  private readonly waits: TruncateWaits
   private readonly layouts: Layouts
   private readonly tables: Tables
   private readonly rounded = new Set<string>()
@@ -85,13 +88,14 @@ export class RecordWriter {
   private readonly deleted = new WeakMap<TopicPartition, number>()
   private duplicates = 0
 
-  constructor(settings: SinkSettings, { session, tables, context, progress, names, topics }: WriterDeps) {
+  constructor(settings: SinkSettings, { session, tables, context, progress, names, topics, waits }: WriterDeps) {
     this.settings = settings
     this.session = session
     this.context = context
     this.progress = progress
     this.names = names
     this.topics = topics
+    this.waits = waits
     this.layouts = new Layouts(settings)
     this.tables = tables
   }
@@ -145,7 +149,12 @@ export class RecordWriter {
         if (table === null) routed.push(step)
         else {
           const layout = event.operation === 'truncate' ? null : this.layouts.of(record, event)
-          const route = { record, table, source, isChangeEvent: layout?.isChangeEvent !== false || isRepaired(record) }
+          const route = {
+            record,
+            table,
+            source,
+            isChangeEvent: layout?.isChangeEvent !== false || isFromMillrace(record),
+          }
           if (!this.topics.has(route)) await this.withRetries((database) => this.topics.add(database, route))
           if (layout === null) await this.checkTruncation(table, record.source)
           routed.push({ record, event, left, table, layout })
@@ -242,14 +251,14 @@ export class RecordWriter {
       reject: (change, error) => this.reject(change, error),
     })
     await (batch.isSuspect ? writer.isolateRejected(changes) : writer.write(changes))
-    await this.checkTruncated(database, changes)
+    await this.checkStillUnshared(database, changes)
     // After a process pause, another task may have stored newer values. From here on, the locks make a new owner wait.
     await this.context.certainty().catch(interrupt)
     return { notes, duplicates: batch.steps.length - fresh.length + writer.duplicates }
   }
 
   /** Another task may have begun to write its topic to a table between `checkTruncation` and the truncation. */
-  private async checkTruncated(database: Database, changes: readonly Change[]): Promise<void> {
+  private async checkStillUnshared(database: Database, changes: readonly Change[]): Promise<void> {
     for (const { operation, table, record } of changes) {
       if (operation !== 'truncate' || this.settings.truncatesShared) continue
       const other = await this.topics.foreignTopic(database, table, record.source.topic)
@@ -361,7 +370,7 @@ export class RecordWriter {
   private async reject({ record, left }: ChangeRecords, error: Error): Promise<void> {
     if (left !== undefined) await this.reject({ record: left }, error)
     if (this.rejected.has(record)) return
-    await this.context.reject(record, error).catch(interrupt)
+    await this.waits.reject(record, error).catch(interrupt)
     this.rejected.add(record)
   }
 }

@@ -18,7 +18,7 @@ import {
   tableSql,
 } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
-import { isRepaired } from './change-event.ts'
+import { isFromMillrace } from './change-event.ts'
 import type { Layout, LayoutField } from './layout.ts'
 import { findColumn, newColumn } from './tables.ts'
 
@@ -81,7 +81,7 @@ export class SourceKeys {
   async bind(steps: readonly KeyedStep[]): Promise<ReadonlyMap<Layout, KeyBinding>> {
     const bindings = new Map<Layout, KeyBinding>()
     for (const [layout, [first]] of Map.groupBy(steps, (step) => step.layout)) {
-      if (layout === null || first === undefined || !isRepaired(first.record)) continue
+      if (layout === null || first === undefined || !isFromMillrace(first.record)) continue
       const binding = this.indexed(layout) ?? (await this.follow(layout, first.record, steps))
       if (binding !== null) bindings.set(layout, binding)
       // The table gets the missing key columns first, and the keys of later records are matched with those.

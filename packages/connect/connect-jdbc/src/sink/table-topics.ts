@@ -5,12 +5,11 @@ import { getOrInsert } from '@millrace/base'
 import type { Properties, SinkRecord } from '@millrace/connect'
 import { type Database, SetupError, type TableName } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
-import type { Fields } from './change-event.ts'
+import { type Fields, sourceTableOf } from './change-event.ts'
 import type { Progress } from './progress.ts'
 
 /** In place of a partition, a row has a number below this one, which stands for its table. */
 const TABLE_NUMBERS = -(2 ** 52)
-const SOURCE_FIELDS = ['name', 'db', 'schema', 'table']
 
 /** A record, the table that it changes, and its `source` block. */
 export interface Route {
@@ -53,7 +52,7 @@ export class TableTopics {
     const pair = getOrInsert(own, topic, (): Pair => ({ keys: new Set(), storedIn: null }))
     if (!isChangeEvent) return
     if (record.topic !== topic || !this.format.includes('${topic}') || this.format.includes('${source.')) {
-      const values = [keyNumber(record), JSON.stringify(source, SOURCE_FIELDS)] as const
+      const values = [keyNumber(record), sourceTableOf(source)] as const
       pair.storedIn = this.progress
       await this.progress
         ?.writeRow(database, { topic, partition: tableNumber(table) }, values)

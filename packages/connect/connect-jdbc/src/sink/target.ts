@@ -1,7 +1,7 @@
 import { isNewKeyHalf, lossReporter, type SinkRecord, type TaskContext } from '@millrace/connect'
 import { type Column, RefusedError, type SqlValue, type TableName } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
-import { isRepaired } from './change-event.ts'
+import { isFromMillrace } from './change-event.ts'
 import { type Change, NO_ROW } from './change-writer.ts'
 import { type RangeCheck, createRangeCheck, type Overflow } from './range-check.ts'
 import type { ParsedRecord } from './key-changes.ts'
@@ -100,7 +100,7 @@ export class Target {
     const missing = layout.fields.filter((field) => columnOf(field) === null)
     if (missing.length > 0) {
       const lack = `The table ${plainName(table)} has no column ${missing.map(({ name }) => name).join(', ')}.`
-      const fields = layout.isChangeEvent && isRepaired(record) ? missing.map(withoutOptionalDefault) : missing
+      const fields = layout.isChangeEvent && isFromMillrace(record) ? missing.map(withoutOptionalDefault) : missing
       if (settings.evolves) throw new NeedsChange(lack, { kind: 'add', table, fields, isCopy: layout.isChangeEvent })
       throw new RefusedError(
         `${lack} Add it, set auto.evolve=true, or choose the fields to store with fields.whitelist.`,
