@@ -208,13 +208,11 @@ export class Repairs {
     // Only a truncate event removes the rows without a key, such as those of a table that was dropped.
     const mayBeOwn = reasons.some((reason) => leavesSurplus(reason) && reason !== 'cascaded' && reason !== 'requested')
     const truncates = comparison.hasKeylessRows && mayBeOwn && !skipsTruncates && this.wantsMissing(job)
-    // A sink may still have the former key, so that its delete events also remove rows that have the new one.
-    const hasNewKey = reasons.includes('rekeyed') && !this.isCascade(table)
-    if (truncates || (hasNewKey && surplus > 0)) states.setOutdated(table, markId, true)
+    if (truncates) states.addReason(table, markId, 'outdated')
     if (!keepsSurplus) yield* this.deleteSurplus(comparison, described, job)
     if (truncates) yield { window: { path: described.table.path, events: described.events, rows: [], truncates } }
     yield* this.rereadDifferences(comparison, job)
-    states.setOutdated(table, markId, false)
+    states.endReason(table, markId, 'outdated')
     if (keepsSurplus) throw new KeptRows(SKIPS_TRUNCATES)
     if (foreign > 0)
       throw new KeptRows(
@@ -235,8 +233,7 @@ export class Repairs {
     }
     onProgress(0)
     const signal = AbortSignal.any([context.signal, this.stopController.signal])
-    const [hasNewKey, ownsAllKeys] = [reasons.includes('rekeyed'), reasons.includes('requested')]
-    const comparing = context.compare(table, { signal, hasNewKey, ownsAllKeys, onProgress })
+    const comparing = context.compare(table, { signal, ownsAllKeys: reasons.includes('requested'), onProgress })
     const state = { isSettled: false, isTaken: false }
     void Promise.allSettled([comparing]).then(() => (state.isSettled = true))
     try {
@@ -258,9 +255,9 @@ export class Repairs {
     let count = 0
     for await (const surplus of comparison.surplusKeys()) {
       this.progress = `deleting surplus keys of ${job.table} (${(count += surplus.length)} of ${comparison.counts.surplus})`
-      // The key can also have changed during a gap in the log.
-      if (surplus.some(({ value }) => Object.keys(value as object).length !== events.keyColumns.length))
-        this.deps.states.setOutdated(job.table, job.markId, true)
+      // In a sink, the delete event of a former key can also remove a row that has the current key.
+      if (!surplus.every((key) => events.hasKeyFields(key)))
+        for (const reason of ['rekeyed', 'outdated'] as const) this.deps.states.addReason(job.table, job.markId, reason)
       yield { window: { path: table.path, events, rows: [], surplus } }
     }
   }
@@ -290,8 +287,9 @@ export class Repairs {
   private wantsMissing({ table, reasons }: Job): boolean {
     const { config } = this.deps.context
     if (reasons.includes('requested')) return true
+    const isRekeyed = this.deps.states.reasonsOf(table).includes('rekeyed')
     const isChosen = createFilter(config['snapshot.include.collection.list'], [])(table)
-    return isChosen && (wantsRows(config) || reasons.includes('unread') || reasons.includes('rekeyed'))
+    return isChosen && (wantsRows(config) || reasons.includes('unread') || isRekeyed)
   }
 
   /** Reads the rows with these keys, or all rows. */

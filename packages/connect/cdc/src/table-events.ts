@@ -123,6 +123,12 @@ export class TableEvents {
     return this.deletion(key, { ...change, operation: 'd', before, after: null })
   }
 
+  /** Whether a key has the fields of the table's current key, in their order. */
+  hasKeyFields({ value }: Data): boolean {
+    const fields = Object.fromEntries(this.capturedKey.map(({ field }) => [field, null]))
+    return isSame(Object.keys(value as Row), Object.keys(fields))
+  }
+
   /** The truncate event of a repair. Nothing else removes the records from before the table had a key. */
   removalOfAll(change: Omit<Change, 'operation' | 'before' | 'after'>): readonly SourceRecord[] {
     return this.event('t', NOTHING, { ...change, operation: 't', before: null, after: null })

@@ -65,6 +65,8 @@ export class TableStates {
   /** Why the last repair of a table has failed. */
   private readonly failures = new Map<string, string>()
   private failureChanges = 0
+  /** Why the log has had a gap, if this task has seen one. */
+  private gap: string | null = null
   private readonly isExcluded: Pattern
 
   constructor({ config, log }: { readonly config: SnapshotConfig; readonly log: TableStates['log'] }) {
@@ -111,7 +113,13 @@ export class TableStates {
       },
     )
     const unread = reading.length === 0 ? '' : `; not completely read yet: ${formatNames(reading)}`
-    return unread + parts.slice(0, MAX_NAMES).join('')
+    const gap = this.gap === null || !this.isAfterGap ? '' : `; warning: changes are missing: ${this.gap}`
+    return unread + parts.slice(0, MAX_NAMES).join('') + gap
+  }
+
+  /** Whether the snapshot or the repairs that follow a gap may be unfinished. */
+  private get isAfterGap(): boolean {
+    return this.reads.all.values().some(Boolean) || this.marks.all.values().some((mark) => 'gap' in mark)
   }
 
   /** The tables whose topics are to be repaired, the longest unchanged mark first. */
@@ -135,11 +143,20 @@ export class TableStates {
     this.marks.set(table, { ...mark, [reason]: randomUUID() })
   }
 
-  /** Records whether the repair of `markId` must read all rows, also after a restart. That is no new event. */
-  setOutdated(table: string, markId: string, isOutdated: boolean): void {
+  /** Makes the status give the cause of a gap in the log, until the topics that it has affected are repaired. */
+  onGap(cause: string): void {
+    this.gap = cause
+  }
+
+  /** Records a reason that the repair of `markId` has found, so that it outlasts a restart. That is no new event. */
+  addReason(table: string, markId: string, reason: Reason): void {
     const mark = this.marks.all.get(table)
-    if (!isOutdated) this.end(table, markId, (reason) => reason === 'outdated')
-    else if (mark !== undefined) this.marks.set(table, { outdated: String(markId.split(',')[0]), ...mark })
+    if (mark !== undefined) this.marks.set(table, { [reason]: String(markId.split(',')[0]), ...mark })
+  }
+
+  /** Ends one reason, unless it has had an event after `markId`. */
+  endReason(table: string, markId: string, ended: Reason): void {
+    this.end(table, markId, (reason) => reason === ended)
   }
 
   /** Call this before the first row of a read of all rows, and before its truncate event. */
@@ -151,6 +168,7 @@ export class TableStates {
   /** Call this with the last rows of a read, or after them. The table stays in `tables`. */
   finishRead(table: string): void {
     this.reads.set(table, false)
+    if (this.gap !== null && !this.isAfterGap) this.gap = null
   }
 
   /** Ends a read, and removes its record. Reasons stay. */
@@ -189,6 +207,7 @@ export class TableStates {
   onRepaired(table: string, markId: string): void {
     if (this.failures.delete(table)) this.failureChanges++
     this.end(table, markId, () => true)
+    if (this.gap !== null && !this.isAfterGap) this.gap = null
   }
 
   /** Ends the selected reasons, unless they have had an event after `markId`. */

@@ -57,8 +57,8 @@ async function repairsAfter(
 
 it.each<Reason>(['rekeyed', 'requested', 'altered'])('steady cascades do not prolong the reason %s', async (reason) => {
   const [first, ...later] = await repairsAfter(reason)
-  expect(first).toMatchObject({ hasNewKey: reason === 'rekeyed', ownsAllKeys: reason === 'requested' })
-  expect(later).toMatchObject(Array.from({ length: 3 }, () => ({ hasNewKey: false, ownsAllKeys: false })))
+  expect(first).toMatchObject({ ownsAllKeys: reason === 'requested' })
+  expect(later).toMatchObject(Array.from({ length: 3 }, () => ({ ownsAllKeys: false })))
 })
 
 it('cascades stay paced after a repair that could not end its warning', async () => {

@@ -151,6 +151,20 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
     expect(compact(database.topics).map(({ key }) => key?.value)).toEqual([{ id: 1 }, { id: 2 }])
   })
 
+  it.each([
+    ['(id, price)', '(price, id)'],
+    ['(id)', '(price)'],
+  ])('after it is replaced by a table with the key %s again, which was %s in between', async (key, other) => {
+    const table = (columns: string, rows: string): string =>
+      `CREATE TABLE items (id integer, price integer, PRIMARY KEY ${columns}); INSERT INTO items VALUES ${rows}`
+    await using database = await createDatabase(server, table(key, '(1, 2)'))
+    await using run = await streaming(await database.read())
+    for (const replacement of [table(other, '(3, 4), (5, 6)'), table(key, '(4, 3)')]) {
+      await database.sql.query(`DROP TABLE items; ${replacement}`)
+      await expectRepaired(database, run)
+    }
+  })
+
   it('after a repaired column is dropped and added again', async () => {
     await using database = await createDatabase(server, ITEMS)
     await using run = await streaming(await database.read())

@@ -67,8 +67,6 @@ export interface OpenSourceTable {
 export interface CompareOptions {
   /** Ends the comparison early. */
   readonly signal: AbortSignal
-  /** Whether the table's key has changed, so that equal values in other key fields are not the same key. */
-  readonly hasNewKey: boolean
   /** Whether a key can be surplus although its last record does not name this connector as its writer. */
   readonly ownsAllKeys: boolean
   /** Called about once a second, and at the end, with the number of rows and records that have been read. */
@@ -118,7 +116,7 @@ export interface RowImage {
   readonly cells: readonly Cell[]
 }
 
-/** A table row, with its key as text. */
+/** A table row, with its key as the text of a JSON object. */
 export interface KeyedRow {
   readonly key: string
   readonly row: RowImage

@@ -33,8 +33,6 @@ export interface Sides {
   tableProblem(table: string): string | null
   /** Why a difference may be spurious; null if it is real. */
   uncertaintyReason(judged: KeyVerdict): string | null
-  /** A key in human-readable form. */
-  formatKey(table: string, key: string): string
 }
 
 /** A key whose rows in the topic and the table have not been confirmed equal. */
@@ -189,13 +187,12 @@ export class Comparison {
   }
 
   private count(judged: KeyVerdict, stall: string | null): Finding {
-    const { table, verdict } = judged
+    const { table, key, verdict } = judged
     const { tally, newColumns } = this.stateOf(table)
     if (verdict.kind === 'equal') {
       for (const name of verdict.newColumns) newColumns.set(name, (newColumns.get(name) ?? 0) + 1)
       return verdict.lacksValues === true && this.sides.wantsNewColumns === true ? 'doubtful' : 'equal'
     }
-    const key = this.sides.formatKey(table, judged.key)
     const reason = stall ?? (verdict.kind === 'doubtful' ? verdict.reason : this.sides.uncertaintyReason(judged))
     if (reason !== null || verdict.kind === 'changing') {
       tally.addUnverified(key, reason ?? 'the rows kept changing')

@@ -109,10 +109,6 @@ export class SinkSides implements Sides {
     return this.deps.verifier.doubtOf?.(table) ?? null
   }
 
-  formatKey(_table: string, key: string): string {
-    return key
-  }
-
   /**
    * Returns the topics whose records have all been deleted. Without a record, there is no way to find a topic's target
    * table, so the report names the topic instead.

@@ -20,8 +20,6 @@ export interface Conversion extends Pick<ConversionDeps, 'transforms'> {
 
 interface SourceFormatDeps extends Conversion {
   readonly forms: ValueForms
-  /** Whether keys with different field names differ. Otherwise a key stays the same when its column is renamed. */
-  readonly hasNewKey: boolean
 }
 
 interface Shape {
@@ -46,7 +44,6 @@ export class SourceFormat {
   private readonly deps: SourceFormatDeps
   private readonly example: SourceRecord
   private readonly isEnvelope: boolean
-  private readonly keyNames: readonly string[]
   /** The row schema before it passes through the converter. */
   private readonly rowSchema: Schema | null
   /** Fields that describe the change instead of the row, such as `__op`. */
@@ -68,7 +65,6 @@ export class SourceFormat {
     this.isEnvelope =
       fields.some(({ name }) => name === 'op') && fieldSchema(made.value.schema, 'after')?.type === 'struct'
     this.rowSchema = this.isEnvelope ? fieldSchema(made.value.schema, 'after') : made.value.schema
-    this.keyNames = Object.keys(toFields(made.key.value))
   }
 
   /** Whether transformations choose the topic, in which case other tables may share it. */
@@ -131,7 +127,7 @@ export class SourceFormat {
    * Returns null if none is found.
    */
   async toSourceKey(key: string, open: OpenSourceTable): Promise<Data | null> {
-    const values = parseExactly(key) as readonly unknown[]
+    const values = Object.values(parseExactly(key) as Fields)
     const current = this.example.key?.schema ?? null
     const forms = [[current?.fields?.map(({ name }) => name).join('\0') ?? '', current] as const, ...this.keySchemas]
     // Try both encodings of decimals. A decoded key has plain digits if the converter keeps schemas, and Base64 if it
@@ -156,15 +152,9 @@ export class SourceFormat {
     return null
   }
 
+  /** Keys with other field names, or another order of them, differ, as they do for compaction. */
   private keyText({ value }: Data): string {
-    const fields = toFields(value)
-    return anyJson(this.deps.hasNewKey ? [...Object.values(fields), Object.keys(fields)] : Object.values(fields))
-  }
-
-  formatKey(key: string): string {
-    const values = decodeValue(null, parseExactly(key)) as readonly unknown[]
-    if (values.length !== this.keyNames.length) return key
-    return anyJson(new Map(this.keyNames.map((name, at) => [name, values[at]])))
+    return anyJson(toFields(value))
   }
 
   private async findMetadata(): Promise<void> {

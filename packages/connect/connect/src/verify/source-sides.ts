@@ -18,7 +18,7 @@ export interface SourceDeps {
   /** Opens a reader for the topics that `named` lists. */
   readonly openTopics: (named: ReadonlyMap<string, unknown>) => TopicReader
   /** The table to repair. Without it, all tables are compared. */
-  readonly repaired?: { readonly table: string; readonly hasNewKey: boolean }
+  readonly repaired?: string
   /** For each topic that other source connectors write to, the name of one of those connectors. */
   readonly foreignTopics: ReadonlyMap<string, string>
 }
@@ -42,7 +42,7 @@ export class SourceSides implements Sides {
   private constructor(session: Session, { verifier, openTopics, repaired }: SourceDeps) {
     this.session = session
     this.verifier = verifier
-    this.repaired = repaired?.table
+    this.repaired = repaired
     this.wantsNewColumns = repaired !== undefined
     this.topics = openTopics(this.byTopic)
   }
@@ -132,25 +132,17 @@ export class SourceSides implements Sides {
     return this.withKeyless.has(table)
   }
 
-  formatKey(table: string, key: string): string {
-    return this.followed.get(table)?.format.formatKey(key) ?? key
-  }
-
   private async add(table: SourceTable, { conversion, foreignTopics, repaired }: SourceDeps): Promise<void> {
     const { name } = table
     this.session.step(`looking at ${name}`)
-    const isCompared = name === (repaired?.table ?? name)
+    const isCompared = name === (repaired ?? name)
     if (isCompared) this.names.push(name)
     try {
       const open = await table.open().catch((error: unknown) => {
         this.unopened = name
         throw error
       })
-      const format = await SourceFormat.of(name, open, {
-        ...conversion,
-        forms: this.verifier,
-        hasNewKey: repaired?.hasNewKey === true,
-      })
+      const format = await SourceFormat.of(name, open, { ...conversion, forms: this.verifier })
       // Refuse a topic shared with another connector, whose rows would look surplus and be removed by a repair.
       const writer = foreignTopics.get(format.topic)
       if (writer !== undefined) throw new Error(`it shares the topic ${format.topic} with the connector ${writer}`)

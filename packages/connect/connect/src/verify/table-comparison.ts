@@ -23,7 +23,7 @@ const MAX_WRITTEN = 1_000_000
 /** Compares one table with its topic for the connector's own task, which then writes the corrections. */
 export async function compareTable(
   table: string,
-  { signal, hasNewKey, ownsAllKeys, onProgress }: CompareOptions,
+  { signal, ownsAllKeys, onProgress }: CompareOptions,
   deps: TableComparisonDeps,
 ): Promise<TableComparison> {
   await using stack = new AsyncDisposableStack()
@@ -33,7 +33,7 @@ export async function compareTable(
   stack.adopt(setInterval(report, PROGRESS_MS), clearInterval)
   const verifier = await session.open(stack, deps.openVerifier(signal))
   const openTopics: SourceDeps['openTopics'] = (named) => deps.openTopics(session, named)
-  const sides = await SourceSides.of(session, { ...deps, verifier, openTopics, repaired: { table, hasNewKey } })
+  const sides = await SourceSides.of(session, { ...deps, verifier, openTopics, repaired: table })
   await using result = new AsyncDisposableStack()
   const comparison = result.adopt(new Comparison(sides, ON_DISK), (resource) => resource.close())
   await comparison.run()
@@ -87,8 +87,7 @@ async function* surplusKeys(
     const keys: Data[] = []
     for (const { key } of batch.filter((suspect) => !written.has(suspect.key))) {
       const found = await format.toSourceKey(key, open)
-      if (found === null)
-        throw new Error(`no delete event has the key ${format.formatKey(key)}: write a tombstone for it`)
+      if (found === null) throw new Error(`no delete event has the key ${key}: write a tombstone for it`)
       keys.push(found)
     }
     yield keys

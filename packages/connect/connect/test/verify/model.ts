@@ -95,7 +95,6 @@ export class Model implements Sides {
   readonly tables = (): readonly string[] => [TABLE]
   readonly tableProblem = (): null => null
   readonly uncertaintyReason = (): null => null
-  readonly formatKey = (_table: string, key: string): string => key
 
   private catchUp(side: 'topic' | 'table'): string | null {
     if (side === this.copy && this.standsStill) return 'the connector is stalled'
