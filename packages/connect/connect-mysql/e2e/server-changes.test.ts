@@ -29,7 +29,7 @@ describe.skipIf(!HAS_SERVERS)('mysql', () => {
     await run.take(1)
     await sql('SET sql_log_bin = 0', "ALTER TABLE t MODIFY state enum('new', 'paid')")
     await sql("INSERT INTO t VALUES (2, 'paid')")
-    expect(rowsOf(await run.take(2))).toEqual(await sql('SELECT * FROM t'))
+    expect(rowsOf(await run.take(1))).toEqual([{ id: 2, state: 'paid' }])
   })
 
   it('forgets the IDs that a table had before each TRUNCATE', async () => {

@@ -36,7 +36,7 @@ import { SchemaChanges } from './changes/schema-changes.ts'
 import { type ConnectorName, SourceInfo, SOURCES } from './changes/source-info.ts'
 import type { MySqlConfig } from './config.ts'
 import { Database } from './server/connection.ts'
-import { MissingChanges, withAdvice } from './server/errors.ts'
+import { MissingChanges, UnknownLabel, withAdvice } from './server/errors.ts'
 import { ForeignKeys } from './server/foreign-keys.ts'
 import { firstPosition, gtidsBefore, readCharsets, usesGtids } from './server/server-state.ts'
 import { checkLostTransactions, findUnloggedChanges } from './server/unlogged-changes.ts'
@@ -180,11 +180,19 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
         yield* this.changes(database, charsets)
       } catch (error) {
         if (!(error instanceof MissingChanges)) throw error
+        if (error instanceof UnknownLabel && (await this.appendLabels(database))) continue
         if (config['snapshot.mode'] !== 'when_needed') throw withAdvice(error)
         log.warn({ reason: error.message }, 'the next changes are missing: starting a new snapshot')
+        this.states.onGap(error.message)
         this.due = { withRows: true, since: null, hasGap: true }
       }
     }
+  }
+
+  /** Looks up the labels that were appended without the binlog. Returns whether there are any. */
+  private async appendLabels(database: Database): Promise<boolean> {
+    const tables = (await readTables(database)).filter(({ path }) => this.includes(path))
+    return tables.map(({ path, shape }) => this.versions?.appendLabels(path, shape)).includes(true)
   }
 
   /** Restores the stored state, and decides whether to begin with a snapshot or at a position. */

@@ -188,6 +188,7 @@ async function usablePosition(
       `Changes are missing: ${gap}. Take a new snapshot with snapshot.mode=when_needed, or reset the offsets of the connector.`,
     )
   log.warn({ gap }, 'changes are missing: starting a new snapshot')
+  deps.states.onGap(gap)
   return null
 }
 

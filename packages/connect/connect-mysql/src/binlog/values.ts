@@ -1,4 +1,4 @@
-import { UnreadableChanges } from '../server/errors.ts'
+import { UnknownLabel } from '../server/errors.ts'
 import type { ByteReader } from './byte-reader.ts'
 import type { Decode } from './charsets.ts'
 import { decompressColumn } from './compression.ts'
@@ -82,15 +82,9 @@ export function valueReader(column: MappedColumn, { isUnsigned, text, labels }: 
 function enumReader(size: number, labels: readonly string[]): ValueReader {
   return (from) => {
     const number = from.uint(size)
-    if (number > labels.length && labels.length > 0) throw unknownLabel()
+    if (number > labels.length && labels.length > 0) throw new UnknownLabel()
     return labels[number - 1] ?? ''
   }
-}
-
-function unknownLabel(): Error {
-  return new UnreadableChanges(
-    'An ENUM or SET value has a label that was added without the binlog. Set binlog_row_metadata=FULL on the server.',
-  )
 }
 
 function setReader(size: number, labels: readonly string[]): ValueReader {
@@ -98,7 +92,7 @@ function setReader(size: number, labels: readonly string[]): ValueReader {
     const bits = from.slice(size)
     const isUnknown = (byte: number, at: number): boolean =>
       byte >> Math.min(8, Math.max(0, labels.length - 8 * at)) !== 0
-    if (labels.length > 0 && bits.some(isUnknown)) throw unknownLabel()
+    if (labels.length > 0 && bits.some(isUnknown)) throw new UnknownLabel()
     return labels.filter((_, at) => (((bits[at >> 3] ?? 0) >> (at & 7)) & 1) === 1).join()
   }
 }

@@ -64,6 +64,15 @@ export class MissingChanges extends Error {
 /** The server has changes that cannot be decoded reliably. Only a new snapshot helps. */
 export class UnreadableChanges extends MissingChanges {}
 
+/** An ENUM or SET value is beyond the labels that the connector knows. */
+export class UnknownLabel extends UnreadableChanges {
+  constructor() {
+    super(
+      'An ENUM or SET value has a label that was added without the binlog. Set binlog_row_metadata=FULL on the server.',
+    )
+  }
+}
+
 /** Resolves with null if the server rejects a query, for example because the table was just dropped. */
 export function orNull<Result>(query: Promise<Result>): Promise<Result | null> {
   return query.catch((error: unknown) => {

@@ -78,6 +78,22 @@ export class TableVersions {
     this.history.store(path, { ...toShape(shape), since: toCoordinates(coordinates) })
   }
 
+  /**
+   * Gives a table's last version the ENUM and SET labels that were appended since, which change no earlier value.
+   * Returns whether there are any.
+   */
+  appendLabels(path: Path, current: TableShape): boolean {
+    const last = withColumns(this.history.of(path).at(-1))
+    if (last === null) return false
+    const columns = last.columns.map((column, at) => {
+      const now = current.columns[at]
+      return now?.name === column.name && hasMoreLabels(now.type, column.type) ? { ...column, type: now.type } : column
+    })
+    const isChanged = columns.some((column, at) => column !== last.columns[at])
+    if (isChanged) this.history.store(path, { ...last, columns })
+    return isChanged
+  }
+
   /** Records that a name has lost its table by this position, through a statement that the connector did not follow. */
   addGone(path: Path, coordinates: BinlogCoordinates): void {
     if (this.history.until(path, coordinates).at(-1)?.isGone === true) return
@@ -275,6 +291,12 @@ function hasSameColumns(one: TableShape, other: TableShape): boolean {
   const written = ({ columns }: TableShape): string =>
     JSON.stringify(columns.map(({ name, type }) => [name.toLowerCase(), { ...parseType(type), name: '', sizes: [] }]))
   return written(one) === written(other)
+}
+
+function hasMoreLabels(type: string, former: string): boolean {
+  const [now, before] = [parseType(type), parseType(former)]
+  const isLonger = now.name === before.name && now.labels.length > before.labels.length
+  return isLonger && before.labels.every((label, at) => label === now.labels[at])
 }
 
 function unknownVersion(path: Path): Error {
