@@ -1,10 +1,11 @@
+import { asBuffer } from '@millrace/base'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { type Data, NOTHING } from '../record.ts'
 import type { Schema } from '../schema.ts'
 import { type Converter, type Encoded } from './converter.ts'
 import { DataError } from './data-error.ts'
 import { schemaFromJson, schemaJson } from './json-schema.ts'
-import { parseExactly } from './long-numbers.ts'
+import { parseBytesExactly } from './long-numbers.ts'
 import { decodeValue, encodeValue, type ValueOptions } from './json-values.ts'
 
 export const JSON_CONFIG = {
@@ -42,7 +43,7 @@ const MAX_PREFIXES = 32
  * alike, so caching this avoids parsing the schema again.
  */
 interface KnownPrefix {
-  readonly text: string
+  readonly bytes: Buffer
   readonly schema: Schema
 }
 
@@ -72,32 +73,32 @@ export class JsonConverter implements Converter {
 
   decode(_topic: string, bytes: Uint8Array | null): Data {
     if (bytes === null) return NOTHING
-    const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()
-    if (!this.hasSchemas) return text === '' ? NOTHING : { schema: null, value: decodeValue(null, parse(text)) }
-    const { schema, value } = this.parseKnown(text) ?? this.parseWhole(text)
+    const json = asBuffer(bytes)
+    if (!this.hasSchemas) return json.length === 0 ? NOTHING : { schema: null, value: decodeValue(null, parse(json)) }
+    const { schema, value } = this.parseKnown(json) ?? this.parseWhole(json)
     if (schema === null) return { schema, value: decodeValue(null, value) }
     return { schema, value: decodeValue(schema, value, this.options) }
   }
 
-  private parseKnown(text: string): Data | null {
-    const known = this.prefixes.find((prefix) => text.startsWith(prefix.text))
+  private parseKnown(json: Buffer): Data | null {
+    const known = this.prefixes.find(({ bytes }) => bytes.equals(json.subarray(0, bytes.length)))
     if (known === undefined) return null
     try {
-      return { schema: known.schema, value: parseExactly(text.slice(known.text.length, -1)) }
+      return { schema: known.schema, value: parseBytesExactly(json.subarray(known.bytes.length, -1)) }
     } catch {
       return null
     }
   }
 
-  private parseWhole(text: string): Data {
-    const json = parse(text)
+  private parseWhole(bytes: Buffer): Data {
+    const json = parse(bytes)
     if (!isEnvelope(json))
       throw new DataError(
         'With schemas.enable, JsonConverter requires "schema" and "payload" as the only fields of a document. For plain JSON, set schemas.enable=false together with the converter, such as value.converter=JsonConverter and value.converter.schemas.enable=false.',
       )
     if (json.schema === null) return { schema: null, value: json.payload }
     const schema = schemaFromJson(json.schema)
-    this.remember(text, schema)
+    this.remember(bytes.toString(), schema)
     return { schema, value: json.payload }
   }
 
@@ -111,13 +112,14 @@ export class JsonConverter implements Converter {
     } catch {
       return
     }
-    this.prefixes = [{ text: text.slice(0, end + MIDDLE.length), schema }, ...this.prefixes].slice(0, MAX_PREFIXES)
+    const bytes = Buffer.from(text.slice(0, end + MIDDLE.length))
+    this.prefixes = [{ bytes, schema }, ...this.prefixes].slice(0, MAX_PREFIXES)
   }
 }
 
-function parse(text: string): unknown {
+function parse(bytes: Buffer): unknown {
   try {
-    return parseExactly(text)
+    return parseBytesExactly(bytes)
   } catch (error) {
     throw new DataError(
       `it is not JSON: ${(error as Error).message}. For text use org.apache.kafka.connect.storage.StringConverter.`,

@@ -1,4 +1,4 @@
-import { isIntegerText, parseJsonNumbers, significantDigits } from '@millrace/base'
+import { isIntegerText, LongIntegerJson, parseJsonNumbers, significantDigits } from '@millrace/base'
 
 // Each connector has its own copy of this module, so these symbols are registered globally.
 const IS_LONG = Symbol.for('millrace.connect.longNumber')
@@ -33,6 +33,21 @@ export function isLongNumber(value: unknown): value is LongNumber {
 /** Parses JSON without rounding: numbers with many digits become a {@link LongNumber}. */
 export function parseExactly(text: string): unknown {
   return parseJsonNumbers(text, 'long', (source, value) => (source.length > 15 ? new LongNumber(source) : value))
+}
+
+/** Finds a number that has many digits, and a fraction or an exponent. A match inside a string only costs time. */
+const LONG_FRACTION = /(?<![\d.])(?=[\d.]{16})\d+[.eE]/
+
+/**
+ * Like `parseExactly`, but every safe integer may stay a number. That avoids a slow reviver for change events, whose
+ * timestamps are long integers.
+ */
+export function parseBytesExactly(bytes: Buffer): unknown {
+  const long = LongIntegerJson.of(bytes)
+  const text = long?.text ?? bytes.toString()
+  if (LONG_FRACTION.test(text)) return parseExactly(bytes.toString())
+  if (long === null) return JSON.parse(text)
+  return (long.parse((integer) => new LongNumber(String(integer))) ?? [parseExactly(bytes.toString())])[0]
 }
 
 /** Whether a decimal has the same digits after it was converted to a double and back. */
