@@ -10,8 +10,8 @@ export interface ComparedColumn {
 
 export interface CompareOptions {
   readonly signal: AbortSignal;
-  readonly hasNewKey: boolean;
   readonly ownsAllKeys: boolean;
+  readonly keyHashes: readonly number[] | null;
   readonly onProgress: (count: number) => void;
 }
 
@@ -131,6 +131,11 @@ export interface RecordToPut extends Pick<SinkRecord, 'leaderEpoch' | 'reusesOff
   readonly offset?: number;
   readonly timestamp?: number;
   readonly headers?: readonly Header[];
+}
+
+export interface RequestedTable {
+  readonly table: string;
+  readonly keyHashes: readonly number[] | null;
 }
 
 export type RowChange = {
@@ -333,7 +338,7 @@ export interface SourceVerifier {
   tables(): Promise<readonly SourceTable[]>;
   visibility(): Promise<Wait>;
   delivery(table?: string): Promise<Wait>;
-  repairRequest?(tables: readonly string[]): SourcePosition;
+  repairRequest?(tables: readonly RequestedTable[]): SourcePosition;
   readonly placeholder?: string;
   readonly comparedJson?: (text: string) => string;
   close(): Promise<void>;

@@ -1,20 +1,20 @@
 import { randomUUID } from 'node:crypto'
-import type { SourceContext, SourcePosition, SourceRemoval } from '@millrace/connect'
+import type { RequestedTable, SourceContext, SourcePosition, SourceRemoval } from '@millrace/connect'
 import type { EventConfig } from './config.ts'
 
 /** The field with the ID of a request in its source partition. */
 const REQUEST = 'repair_request'
 
 /** Returns the offset with which `millrace connector verify --repair` reaches a task on any worker. */
-export function repairRequest(config: EventConfig, tables: readonly string[]): SourcePosition {
+export function repairRequest(config: EventConfig, tables: readonly RequestedTable[]): SourcePosition {
   const sourcePartition = { server: config['topic.prefix'], [REQUEST]: randomUUID() }
   return { sourcePartition, sourceOffset: { tables: JSON.stringify(tables) } }
 }
 
 interface Request {
   position: SourcePosition
-  /** The tables for which no repair has ended that began after the request. */
-  readonly open: Set<string>
+  /** The tables for which no repair has ended that began after the request, with the keys that differ. */
+  readonly open: Map<string, RequestedTable['keyHashes']>
 }
 
 /** The requests for repairs that a task has found among its offsets. */
@@ -37,14 +37,21 @@ export class RepairRequests {
     this.done = this.done.intersection(new Set(stored.map(({ sourcePartition }) => sourcePartition[REQUEST])))
     for (const position of stored) {
       const id = position.sourcePartition[REQUEST]
-      const open = new Set(JSON.parse(String(position.sourceOffset['tables'])) as readonly string[])
-      if (!this.requests.has(id) && !this.done.has(id)) this.requests.set(id, { position, open })
+      if (this.requests.has(id) || this.done.has(id)) continue
+      const tables = JSON.parse(String(position.sourceOffset['tables'])) as readonly RequestedTable[]
+      this.requests.set(id, { position, open: new Map(tables.map(({ table, keyHashes }) => [table, keyHashes])) })
     }
-    return [...this.requests.values()].flatMap(({ open }) => [...open])
+    return [...this.requests.values()].flatMap(({ open }) => [...open.keys()])
   }
 
   has(table: string): boolean {
     return this.requests.values().some(({ open }) => open.has(table))
+  }
+
+  /** Returns the keys that the open requests list for a table, or null if all keys must be compared. */
+  keyHashes(table: string): RequestedTable['keyHashes'] {
+    const lists = [...this.requests.values()].filter(({ open }) => open.has(table)).map(({ open }) => open.get(table))
+    return lists.length > 0 && !lists.includes(null) ? lists.flatMap((list) => list ?? []) : null
   }
 
   /** Called when the repair of a table begins. Call the result when it has ended, whatever the outcome. */

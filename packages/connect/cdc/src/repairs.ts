@@ -233,7 +233,10 @@ export class Repairs {
     }
     onProgress(0)
     const signal = AbortSignal.any([context.signal, this.stopController.signal])
-    const comparing = context.compare(table, { signal, ownsAllKeys: reasons.includes('requested'), onProgress })
+    const ownsAllKeys = reasons.includes('requested')
+    // Any other reason can have left differences that the request does not list.
+    const keyHashes = ownsAllKeys && reasons.length === 1 ? this.requests.keyHashes(table) : null
+    const comparing = context.compare(table, { signal, ownsAllKeys, keyHashes, onProgress })
     const state = { isSettled: false, isTaken: false }
     void Promise.allSettled([comparing]).then(() => (state.isSettled = true))
     try {

@@ -163,6 +163,7 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
       await database.sql.query(`DROP TABLE items; ${replacement}`)
       await expectRepaired(database, run)
     }
+    expect(compact(database.topics).map((record) => changeOf(record)[1])).toEqual([{ id: 4, price: 3 }])
   })
 
   it('after a repaired column is dropped and added again', async () => {

@@ -48,6 +48,7 @@ export type {
   CompareOptions,
   KeyedRow,
   OpenSourceTable,
+  RequestedTable,
   RowChange,
   RowImage,
   SinkChange,

@@ -24,7 +24,7 @@ export interface SourceVerifier {
    * Returns the offset that asks the task to repair the topics of these tables. The worker stores it. The task reports
    * its progress in the field `progress`, and removes the offset when it is done.
    */
-  repairRequest?(tables: readonly string[]): SourcePosition
+  repairRequest?(tables: readonly RequestedTable[]): SourcePosition
   /**
    * The placeholder for a column value that the database did not send because it was unchanged. Default:
    * `__debezium_unavailable_value`.
@@ -37,6 +37,13 @@ export interface SourceVerifier {
   readonly comparedJson?: (text: string) => string
   /** Releases the verifier's connections when the comparison ends. */
   close(): Promise<void>
+}
+
+/** A table whose topic a verification has found to differ. */
+export interface RequestedTable {
+  readonly table: string
+  /** The hashes of the keys that differ, for `CompareOptions`. Null if there are too many. */
+  readonly keyHashes: readonly number[] | null
 }
 
 /** A table of a source. */
@@ -69,6 +76,8 @@ export interface CompareOptions {
   readonly signal: AbortSignal
   /** Whether a key can be surplus although its last record does not name this connector as its writer. */
   readonly ownsAllKeys: boolean
+  /** Limits the comparison to the keys that a `RequestedTable` lists. Null compares all keys. */
+  readonly keyHashes: readonly number[] | null
   /** Called about once a second, and at the end, with the number of rows and records that have been read. */
   readonly onProgress: (count: number) => void
 }

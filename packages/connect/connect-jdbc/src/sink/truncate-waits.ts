@@ -1,5 +1,5 @@
 // A source can write changes of a table without a key before it has noticed that the table was altered or replaced.
-// They do not fit the rows of the copy. The source then writes a truncate event and all rows, which makes them needless.
+// They do not fit the rows of the copy. The source then replaces all rows, beginning with a truncate event.
 import type { SinkContext, SinkRecord, TopicPartition } from '@millrace/connect'
 import { changeEvent, isFromMillrace, sourceTableOf } from './change-event.ts'
 

@@ -1,5 +1,12 @@
 import { ChangeEvents, progressFields, repairRequest, sourceTable, type VerifiedDatabase } from '@millrace/cdc'
-import type { SourceContext, SourcePosition, SourceTable, SourceVerifier, Wait } from '@millrace/connect'
+import type {
+  RequestedTable,
+  SourceContext,
+  SourcePosition,
+  SourceTable,
+  SourceVerifier,
+  Wait,
+} from '@millrace/connect'
 import { comparedJson } from '../binlog/json.ts'
 import { isReached, isWithinSnapshot, parsePosition } from '../binlog/position.ts'
 import { type ConnectorName, SourceInfo, SOURCES } from '../changes/source-info.ts'
@@ -60,7 +67,7 @@ export class MySqlVerifier implements SourceVerifier {
     return read.map(({ path }) => sourceTable(path.join('.'), verified))
   }
 
-  repairRequest(tables: readonly string[]): SourcePosition {
+  repairRequest(tables: readonly RequestedTable[]): SourcePosition {
     return repairRequest(this.context.config, tables)
   }
 

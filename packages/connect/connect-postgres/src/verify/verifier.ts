@@ -1,5 +1,12 @@
 import { ChangeEvents, repairRequest, sourceTable, type VerifiedDatabase } from '@millrace/cdc'
-import type { SourceContext, SourcePosition, SourceTable, SourceVerifier, Wait } from '@millrace/connect'
+import type {
+  RequestedTable,
+  SourceContext,
+  SourcePosition,
+  SourceTable,
+  SourceVerifier,
+  Wait,
+} from '@millrace/connect'
 import type { Client } from 'pg'
 import { toCommitInfo, SOURCE, SourceInfo } from '../changes/source-info.ts'
 import type { PostgresConfig } from '../config.ts'
@@ -78,7 +85,7 @@ export class PostgresVerifier implements SourceVerifier {
     }
   }
 
-  repairRequest(tables: readonly string[]): SourcePosition {
+  repairRequest(tables: readonly RequestedTable[]): SourcePosition {
     return repairRequest(this.context.config, tables)
   }
 

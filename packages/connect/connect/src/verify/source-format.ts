@@ -20,6 +20,8 @@ export interface Conversion extends Pick<ConversionDeps, 'transforms'> {
 
 interface SourceFormatDeps extends Conversion {
   readonly forms: ValueForms
+  /** Selects the keys whose records matter. By default, all do. */
+  readonly wants?: ((key: string) => boolean) | undefined
 }
 
 interface Shape {
@@ -84,13 +86,14 @@ export class SourceFormat {
   }
 
   /** Converts a topic record to a row change, or null if it identifies no row. */
-  async toChange({ topic, key, value, headers }: StoredRecord): Promise<Omit<TopicChange, 'at'> | null> {
+  async toChange({ topic, key, value, headers }: StoredRecord): Promise<Omit<TopicChange, 'at'> | 'unwanted' | null> {
     const { table, deps } = this
+    const decoded = key === null ? NOTHING : await deps.converters.key.decode(topic, key, headers)
+    const text = decoded.value === null ? null : this.keyText(decoded)
+    if (text !== null && deps.wants?.(text) === false) return 'unwanted'
     const data = await deps.converters.value.decode(topic, value, headers)
     if (this.isEnvelope && toFields(data.value)['op'] === 't') return { change: { kind: 'truncate', table } }
-    if (key === null) return null
-    const decoded = await deps.converters.key.decode(topic, key, headers)
-    const text = this.keyText(decoded)
+    if (text === null) return null
     if (this.keySchemas.size < MAX_KEY_SCHEMAS)
       this.keySchemas.set(Object.keys(toFields(decoded.value)).join('\0'), decoded.schema)
     const row = this.extractRow(data)

@@ -19,6 +19,8 @@ export interface SourceDeps {
   readonly openTopics: (named: ReadonlyMap<string, unknown>) => TopicReader
   /** The table to repair. Without it, all tables are compared. */
   readonly repaired?: string
+  /** Selects the keys to compare. By default, all are compared. */
+  readonly wants?: ((key: string) => boolean) | undefined
   /** For each topic that other source connectors write to, the name of one of those connectors. */
   readonly foreignTopics: ReadonlyMap<string, string>
 }
@@ -31,6 +33,7 @@ export class SourceSides implements Sides {
   private readonly session: Session
   private readonly verifier: SourceVerifier
   private readonly repaired: string | undefined
+  private readonly wants: SourceDeps['wants']
   private readonly topics: TopicReader
   private readonly names: string[] = []
   private readonly byTopic = new Map<string, FollowedTable>()
@@ -39,10 +42,11 @@ export class SourceSides implements Sides {
   /** The name of a table that could not be opened, and whose topic is therefore unknown. */
   unopened: string | null = null
 
-  private constructor(session: Session, { verifier, openTopics, repaired }: SourceDeps) {
+  private constructor(session: Session, { verifier, openTopics, repaired, wants }: SourceDeps) {
     this.session = session
     this.verifier = verifier
     this.repaired = repaired
+    this.wants = wants
     this.wantsNewColumns = repaired !== undefined
     this.topics = openTopics(this.byTopic)
   }
@@ -85,6 +89,7 @@ export class SourceSides implements Sides {
         const { name, format } = this.byTopic.get(record.topic) as FollowedTable
         if (this.problems.has(name)) continue
         const change = await format.toChange(record).catch((error: unknown) => this.unreadable(name, record, error))
+        if (change === 'unwanted') continue
         if (change?.change.kind === 'truncate') this.withKeyless.delete(name)
         if (change === null) this.withKeyless.add(name)
         else if (this.repaired === undefined) changes.push({ ...change, at: this.topics.recordPosition(record) })
@@ -96,13 +101,14 @@ export class SourceSides implements Sides {
 
   async *rows(table: string, wants: (key: string) => boolean): AsyncGenerator<readonly TableRow[]> {
     const { open, format } = this.followed.get(table) as FollowedTable
+    const isWanted = (key: string): boolean => this.wants?.(key) !== false && wants(key)
     try {
       for await (const rows of open.rows()) {
         this.session.step(`reading ${table}`)
         this.session.counts.rows += rows.length
         const made: TableRow[] = []
         for (const { record, place } of rows) {
-          const row = await format.toKeyedRow(record, wants)
+          const row = await format.toKeyedRow(record, isWanted)
           if (row !== null) made.push({ key: row.key, row: row.row, place })
         }
         yield made
@@ -142,7 +148,7 @@ export class SourceSides implements Sides {
         this.unopened = name
         throw error
       })
-      const format = await SourceFormat.of(name, open, { ...conversion, forms: this.verifier })
+      const format = await SourceFormat.of(name, open, { ...conversion, forms: this.verifier, wants: this.wants })
       // Refuse a topic shared with another connector, whose rows would look surplus and be removed by a repair.
       const writer = foreignTopics.get(format.topic)
       if (writer !== undefined) throw new Error(`it shares the topic ${format.topic} with the connector ${writer}`)

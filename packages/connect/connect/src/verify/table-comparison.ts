@@ -1,5 +1,6 @@
+import { crc32 } from 'node:zlib'
 import type { Data } from '../record.ts'
-import type { CompareOptions, SourceVerifier, TableComparison } from '../verifier.ts'
+import type { CompareOptions, RequestedTable, SourceVerifier, TableComparison } from '../verifier.ts'
 import { Comparison, type Suspect } from './comparison.ts'
 import { Session } from './session.ts'
 import { type FollowedTable, type SourceDeps, SourceSides } from './source-sides.ts'
@@ -17,13 +18,15 @@ export interface TableComparisonDeps extends Pick<SourceDeps, 'conversion' | 'fo
 
 const PROGRESS_MS = 1_000
 const BATCH_KEYS = 1_000
+/** A request is stored as an offset, so it lists at most this many keys. */
+const MAX_REQUESTED_KEYS = 1_000
 /** The maximum number of keys that are remembered because they were written after the comparison. */
 const MAX_WRITTEN = 1_000_000
 
 /** Compares one table with its topic for the connector's own task, which then writes the corrections. */
 export async function compareTable(
   table: string,
-  { signal, ownsAllKeys, onProgress }: CompareOptions,
+  { signal, ownsAllKeys, keyHashes, onProgress }: CompareOptions,
   deps: TableComparisonDeps,
 ): Promise<TableComparison> {
   await using stack = new AsyncDisposableStack()
@@ -33,7 +36,9 @@ export async function compareTable(
   stack.adopt(setInterval(report, PROGRESS_MS), clearInterval)
   const verifier = await session.open(stack, deps.openVerifier(signal))
   const openTopics: SourceDeps['openTopics'] = (named) => deps.openTopics(session, named)
-  const sides = await SourceSides.of(session, { ...deps, verifier, openTopics, repaired: table })
+  const hashes = new Set(keyHashes)
+  const wants = keyHashes === null ? undefined : (key: string): boolean => hashes.has(crc32(key))
+  const sides = await SourceSides.of(session, { ...deps, verifier, openTopics, repaired: table, wants })
   await using result = new AsyncDisposableStack()
   const comparison = result.adopt(new Comparison(sides, ON_DISK), (resource) => resource.close())
   await comparison.run()
@@ -61,6 +66,17 @@ export async function compareTable(
     },
     [Symbol.asyncDispose]: () => resources.disposeAsync(),
   }
+}
+
+/** Lists the keys that still differ in these tables, so that their repair need not compare all the others again. */
+export async function requestedTables(comparison: Comparison, names: readonly string[]): Promise<RequestedTable[]> {
+  const hashes = new Map(names.map((table) => [table, [] as number[]]))
+  let count = 0
+  for await (const suspects of comparison.suspects()) {
+    if ((count += suspects.length) > MAX_REQUESTED_KEYS) return names.map((table) => ({ table, keyHashes: null }))
+    for (const { table, key } of suspects) hashes.get(table)?.push(crc32(key))
+  }
+  return Array.from(hashes, ([table, keyHashes]) => ({ table, keyHashes }))
 }
 
 interface SurplusDeps extends Pick<TableComparisonDeps, 'flush'> {

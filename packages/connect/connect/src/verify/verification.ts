@@ -15,6 +15,7 @@ import { overallResult, type VerifyReport } from './report.ts'
 import { SinkSides } from './sink-sides.ts'
 import { type SourceDeps, SourceSides } from './source-sides.ts'
 import { ON_DISK } from './spill.ts'
+import { requestedTables } from './table-comparison.ts'
 import { Topics, type TopicsDeps } from './topics.ts'
 
 export interface VerificationDeps extends TopicsDeps {
@@ -61,7 +62,8 @@ async function verifySource(connector: SourceConnector, deps: VerificationDeps):
     (report) => overallResult([report]) !== 'equal' && sides.tableProblem(report.table) === null,
   )
   if (!deps.repairs || stale.length === 0) return { tables: found, advice: [] }
-  const request = verifier.repairRequest?.(stale.map(({ table }) => table))
+  const names = stale.map(({ table }) => table)
+  const request = verifier.repairRequest?.(await requestedTables(comparison, names))
   if (request === undefined) return { tables: found, advice: ['Nothing was repaired: the connector cannot do that.'] }
   const stall = await requestRepair(request, deps)
   if (stall === null) await comparison.run()
