@@ -166,6 +166,18 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
     expect(compact(database.topics).map((record) => changeOf(record)[1])).toEqual([{ id: 4, price: 3 }])
   })
 
+  it('after it has left its publication for a while, and gained a filled partition', async () => {
+    const tables = `CREATE TABLE items ${COLUMNS} PARTITION BY RANGE (id);
+      CREATE TABLE low PARTITION OF items FOR VALUES FROM (0) TO (9); INSERT INTO items VALUES (1, 0), (2, 20)`
+    await using database = await createDatabase(server, tables)
+    await using run = await streaming(await database.read({ 'publish.via.partition.root': 'true' }))
+    await database.sql.query(`ALTER PUBLICATION dbz_publication DROP TABLE items; DELETE FROM items WHERE id = 1;
+      ALTER PUBLICATION dbz_publication ADD TABLE items; CREATE TABLE high (LIKE items INCLUDING ALL);
+      INSERT INTO high VALUES (10, 5); ALTER TABLE items ATTACH PARTITION high FOR VALUES FROM (10) TO (99)`)
+    await expectRepaired(database, run)
+    expect(eventsIn(database.topics, TOPIC)).toContain('d1')
+  })
+
   it('after a repaired column is dropped and added again', async () => {
     await using database = await createDatabase(server, ITEMS)
     await using run = await streaming(await database.read())

@@ -88,14 +88,13 @@ export class PendingSnapshot {
   /** Selects the tables that may have lost rows without a trace in the stream. Reading them does not remove those. */
   private async findMissedDeletes({ files = null, horizon = null, known }: Position): Promise<TableTest> {
     const { newDeletes, from } = this.open
-    const topics = new TopicTables(from.tables ?? null)
+    const followed = new Set(new TopicTables(from.tables ?? null).followed)
     const entries = typeof known === 'string' ? new KnownTables(known) : null
     // Recorded files show a truncation to the next search. Without them, only its age tells whether it matters.
     const truncated = files === null ? await truncatedSince(this.deps.sql, horizon) : new Set<number>()
     return (table) => {
-      const name = tableKey(table.path)
       const wasUnpublished = newDeletes.includes(table.id) || entries?.hasNewEntry(table) === true
-      if (wasUnpublished && topics.has(name) && !topics.needsSnapshot(name)) return true
+      if (wasUnpublished && followed.has(table.id)) return true
       return table.partitions.some((partition) => truncated.has(partitionId(partition)))
     }
   }

@@ -109,7 +109,7 @@ export class TableSearch {
   /** Applies the result of a catalog search. Call this once streaming has reached the WAL position of that search. */
   async apply(state: CatalogState): Promise<void> {
     const { all, tables, nonEmpty, gone, files } = state
-    const { log, publications, states } = this.deps
+    const { log, states } = this.deps
     const { known } = log.tables
     const arrivals = this.arrivals(tables)
     for (const name of this.topics.compare(tables, this.options(state, arrivals)))
@@ -122,16 +122,12 @@ export class TableSearch {
       const keepsRows = reason === 'missed' && arrival === undefined && !writesTruncates(this.deps.context.config)
       if (keepsRows && this.topics.needsSnapshot(key)) states.mark(name, 'gap')
       if (reason === 'rekeyed' && this.topics.has(key)) states.mark(name, reason)
+      if (arrival === undefined && known.hasNewEntry(table)) this.onRepublished(table)
       if (!this.topics.has(key) || this.topics.needsSnapshot(key)) continue
       if (arrival === 'streamed' && reason === undefined) log.tables.files.setUnused(table.id)
       // The next search then checks whether a partition was attached with rows.
       if (arrival === 'streamed') this.topics.follow({ ...table, partitions: [] })
-      const isRepublished = arrival === undefined && known.hasNewEntry(table)
-      // The connector records the entries that it adds, so this one comes from a user or an interrupted run.
-      if (isRepublished && publications.own !== null) this.topics.release(key)
-      // A table that was not published for a while can have lost all its rows, so only a new topic may be empty.
-      if (isRepublished ? publications.own === null : arrival === 'reported' && nonEmpty.has(table.id))
-        states.mark(name, 'missed', NEWLY_PUBLISHED)
+      if (arrival === 'reported' && nonEmpty.has(table.id)) states.mark(name, 'missed', NEWLY_PUBLISHED)
       else if (reason !== undefined && reason !== 'rekeyed' && arrival !== 'ignored')
         states.mark(name, reason, 'ALTER TABLE has filled or rewritten its rows, or a partition was truncated')
     }
@@ -139,6 +135,16 @@ export class TableSearch {
     if (gone.size > 0) await log.tables.keys.findGone(this.deps.sql)
     await log.tables.renameSchemas(all)
     log.noteTables()
+  }
+
+  /**
+   * Handles a table with a publication entry that the connector has not added, or added in an interrupted run. Its
+   * topic may have missed deletes, which a read does not make up for, even if one is due anyway.
+   */
+  private onRepublished({ id, path }: CurrentTable): void {
+    const { publications, states } = this.deps
+    if (publications.own !== null) this.topics.release(tableKey(path))
+    else if (this.topics.followed.includes(id)) states.mark(path.join('.'), 'missed', NEWLY_PUBLISHED)
   }
 
   /** Ends the recorded reads that nothing continues, because their tables are gone or are not due to be read. */
