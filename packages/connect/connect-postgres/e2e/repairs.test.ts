@@ -178,6 +178,20 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
     expect(eventsIn(database.topics, TOPIC)).toContain('d1')
   })
 
+  it('after a crash has lost the offsets of its first read, and another table has taken its name', async () => {
+    await using database = await createDatabase(server, 'CREATE TABLE other (id integer PRIMARY KEY)')
+    const first = await streaming(await database.read())
+    const { offsets } = first
+    first.commit = async () => undefined
+    await database.sql.query(ITEMS)
+    await first.take(2)
+    await first.stop()
+    await database.sql.query(`DROP TABLE items; CREATE TABLE items ${COLUMNS}; INSERT INTO items VALUES (2, 21)`)
+    await using second = await database.read({}, { offsets })
+    await expectRepaired(database, second)
+    expect(eventsIn(database.topics, TOPIC)).toContain('d1')
+  })
+
   it('after a repaired column is dropped and added again', async () => {
     await using database = await createDatabase(server, ITEMS)
     await using run = await streaming(await database.read())

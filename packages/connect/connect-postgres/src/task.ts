@@ -281,9 +281,13 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     if (last === null) throw new Error('There is no WAL position to start streaming from.')
     const sql = this.sql as Client
     const horizon = last.horizon ?? (await slotHorizon(sql, context.config['slot.name']))
-    const estimate = { publications, isPublisher, followed: new TopicTables(last.tables ?? null).followed }
+    const topics = new TopicTables(last.tables ?? null)
+    const estimate = { publications, isPublisher, followed: topics.followed }
     const known = last.known ?? KnownTables.textOf(await tablesBefore(sql, { ...last, horizon }, estimate))
-    const position = { ...last, horizon, known }
+    // Without exactly-once delivery, a topic can have rows of a read that no committed offset knows of.
+    const abandoned = (await publications.own?.abandonedReads(sql)) ?? []
+    for (const { id, name } of abandoned) topics.addFormer(name, id)
+    const position = { ...last, horizon, known, ...(abandoned.length > 0 && { tables: topics.text }) }
     this.replication = await this.openSlot(sql, position)
     if (this.replication === null) return []
     const deps = { context, events, partition, publications, states, sql }

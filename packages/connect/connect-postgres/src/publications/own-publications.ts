@@ -7,6 +7,7 @@ import { isInRecovery } from '../server/visibility.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
 import { fromClause, IS_WHOLE } from '../tables/published-tables.ts'
 import { inBatches, runTableDdl } from '../tables/table-ddl.ts'
+import { tableKey } from '../tables/topic-tables.ts'
 import {
   changeUnread,
   readComment,
@@ -16,6 +17,7 @@ import {
   recordCreation,
   recordStart,
   ownerText,
+  type UnreadEntry,
   unreadTables,
 } from './publication-comment.ts'
 
@@ -99,10 +101,10 @@ export class OwnPublications {
     const { rows } = await sql.query<Omit<Placement, 'wanted' | 'isUnread'> & { isWhole: boolean }>(
       queryWithTimeout(TABLES, [this.names, this.config['publish.via.partition.root']]),
     )
-    const unread = await unreadTables(sql, this.names[0])
+    const unread = new Set((await unreadTables(sql, this.names[0])).map(({ id }) => id))
     return rows.flatMap(({ id, path, isPartitioned, present, isWhole }) => {
       const wanted = this.includes(path) ? this.names[isWhole ? 0 : 1] : null
-      const isUnread = wanted !== null && unread.includes(id)
+      const isUnread = wanted !== null && unread.has(id)
       return present === wanted && !isUnread ? [] : [{ id, path, isPartitioned, present, wanted, isUnread }]
     })
   }
@@ -117,7 +119,11 @@ export class OwnPublications {
   async assignAll(sql: Client, marksUnread: boolean): Promise<readonly Placement[]> {
     const all = await this.misplaced(sql)
     const isAdded = ({ wanted }: Placement): boolean => wanted !== null
-    if (marksUnread) await changeUnread(sql, this.names[0], () => all.filter(isAdded).map(({ id }) => id))
+    if (marksUnread)
+      await changeUnread(sql, this.names[0], (unread) => [
+        ...unread.filter(({ name }) => name !== undefined),
+        ...all.filter(isAdded).map(({ id }) => ({ id })),
+      ])
     try {
       const assigned: Placement[] = []
       for (const batch of inBatches(all))
@@ -143,14 +149,29 @@ export class OwnPublications {
    * Records that a table's rows are being read, and moves the table to the right publication if it is in `misplaced`.
    * The caller must hold a lock on the table.
    */
-  async publish(sql: Client, id: number, misplaced: readonly Placement[]): Promise<void> {
+  async publish(
+    sql: Client,
+    { id, path }: Pick<Placement, 'id' | 'path'>,
+    misplaced: readonly Placement[],
+  ): Promise<void> {
     await moveTables(sql, misplaced)
-    await changeUnread(sql, this.names[0], (unread) => [...new Set([...unread, id])])
+    await changeUnread(sql, this.names[0], (unread) => [...unread, { id, name: tableKey(path) }])
+  }
+
+  /** Returns the unfinished reads whose tables have been dropped or renamed since, each with the name that it had. */
+  async abandonedReads(sql: Client): Promise<readonly Required<UnreadEntry>[]> {
+    const reads = (await unreadTables(sql, this.names[0])).flatMap(({ id, name }) => (name ? [{ id, name }] : []))
+    if (reads.length === 0) return []
+    const { rows } = await sql.query<Placement>(
+      queryWithTimeout(TABLES, [this.names, this.config['publish.via.partition.root']]),
+    )
+    const names = new Map(rows.map(({ id, path }) => [id, tableKey(path)]))
+    return reads.filter(({ id, name }) => names.get(id) !== name)
   }
 
   /** Records that the rows of these tables are in the topics. */
   async markRead(sql: Client, ids: readonly number[]): Promise<void> {
-    await changeUnread(sql, this.names[0], (unread) => unread.filter((id) => !ids.includes(id)))
+    await changeUnread(sql, this.names[0], (unread) => unread.filter(({ id }) => !ids.includes(id)))
   }
 }
 

@@ -9,6 +9,13 @@ const OWNER = 'The tables are chosen by the connector with the slot'
 const CREATED = ', created at '
 const UNREAD = '. It has not read the rows of '
 
+/** A published table whose rows are not in the topics yet. */
+export interface UnreadEntry {
+  readonly id: number
+  /** The name under which a read of its rows has begun, if one has. */
+  readonly name?: string
+}
+
 interface FoundPublication {
   readonly id: string
   readonly comment: string | null
@@ -63,19 +70,18 @@ export async function readCreationLsn(sql: Client, publication: string): Promise
   return id !== undefined && id === found?.id ? parseLsn(lsn) : 0
 }
 
-/** The OIDs of published tables whose rows are not in the topics yet. */
-export async function unreadTables(sql: Client, publication: string): Promise<readonly number[]> {
+export async function unreadTables(sql: Client, publication: string): Promise<readonly UnreadEntry[]> {
   return parseComment(await readComment(sql, publication)).unread
 }
 
 export async function changeUnread(
   sql: Client,
   publication: string,
-  change: (unread: readonly number[]) => readonly number[],
+  change: (unread: readonly UnreadEntry[]) => readonly UnreadEntry[],
 ): Promise<void> {
   const { text, unread } = parseComment(await readComment(sql, publication))
-  const next = change(unread)
-  await setComment(sql, publication, next.length > 0 ? text + UNREAD + next.join(', ') : text)
+  const next = change(unread).map(({ id, name }) => (name === undefined ? id : `${id} ${JSON.stringify(name)}`))
+  await setComment(sql, publication, next.length > 0 ? text + UNREAD + [...new Set(next)].join(', ') : text)
 }
 
 interface ParsedComment {
@@ -83,13 +89,17 @@ interface ParsedComment {
   readonly text: string
   readonly owner: string
   readonly created: string
-  readonly unread: readonly number[]
+  readonly unread: readonly UnreadEntry[]
 }
 
 function parseComment(comment: string | null | undefined): ParsedComment {
-  const [text = '', unread = ''] = (comment ?? '').split(UNREAD)
+  const [text = '', ...rest] = (comment ?? '').split(UNREAD)
   const [owner = '', created = ''] = text.split(CREATED)
-  return { text, owner, created, unread: (unread.match(/\d+/g) ?? []).map(Number) }
+  const unread = Array.from(rest.join(UNREAD).matchAll(/(\d+)(?: ("(?:[^"\\]|\\.)*"))?/g), ([, id, name]) => ({
+    id: Number(id),
+    ...(name !== undefined && { name: JSON.parse(name) as string }),
+  }))
+  return { text, owner, created, unread }
 }
 
 async function find(sql: Client, publication: string): Promise<FoundPublication | undefined> {

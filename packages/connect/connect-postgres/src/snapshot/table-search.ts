@@ -232,7 +232,7 @@ export class TableSearch {
     const [whole, inserts] = own.names
     const hasNewKey = misplaced.some(({ present, wanted }) => present === inserts && wanted === whole)
     const publish = async (): Promise<void> => {
-      await own.publish(sql, table.id, misplaced)
+      await own.publish(sql, table, misplaced)
       if (hasNewKey && !writesTruncates(context.config) && !events.signals.has(table.path))
         states.mark(table.path.join('.'), 'gap', 'its deletes were not published while it had no key')
       await this.noteEntries(table.id)

@@ -120,6 +120,11 @@ export class TopicTables {
     this.partial.add(name)
   }
 
+  /** Records that a topic may have rows of a table that has lost its name, unless it is known to have others. */
+  addFormer(name: string, id: number): void {
+    if ((this.entries.get(name)?.[0] ?? 0) === 0) this.set(name, [-id])
+  }
+
   /** Records that a topic now has all rows of its table. */
   follow({ id, path, partitions }: NamedTable): void {
     const name = tableKey(path)
