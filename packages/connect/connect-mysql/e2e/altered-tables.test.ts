@@ -1,6 +1,7 @@
 import type { SourcePosition, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, onlyIf } from '@millrace/test-servers'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { drain } from '../../cdc/test/records.ts'
 import { type Flavour, rowsOf, useDatabase } from './databases.ts'
 
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
@@ -67,6 +68,23 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await using run = await includeAltered('initial')
     expect(rowsOf(await run.take(1))).toEqual([{ id: 3, n: 3 }])
     expect(rowsOf(await run.take(1))).toEqual([{ id: 2, n: 2 }])
+  })
+
+  it('repairs only the table whose columns are unknown', async () => {
+    await database.empty('local')
+    await database.run(...['t', 'late'].map((name) => `CREATE TABLE local.${name} (id int PRIMARY KEY, n int)`))
+    await database.run('INSERT INTO local.t VALUES (1, 1)')
+    const first = await database.source('local', { 'table.exclude.list': 'local.late' })
+    await expect.poll(() => drain(first)).toMatch(/^reading changes/)
+    await first.stop()
+    const second = await database.source('local', {}, { offsets: first.offsets })
+    await expect.poll(() => drain(second)).toMatch(/^reading changes/)
+    await second.stop()
+    await database.run('INSERT INTO local.late VALUES (2, 2)', 'ALTER TABLE local.late MODIFY n bigint')
+    await using third = await database.source('local', {}, { offsets: second.offsets })
+    expect(rowsOf(await third.take(1))).toEqual([{ id: 2, n: 2 }])
+    await expect.poll(() => drain(third)).toMatch(/^reading changes[^;]*$/)
+    expect(database.topics.filter(({ topic }) => topic.endsWith('.local.t'))).toHaveLength(1)
   })
 
   it('fails at changes whose columns are unknown if their table counts as whole', async () => {

@@ -40,7 +40,7 @@ export class Copy implements Disposable {
   }
 
   clear(): void {
-    for (const name of this.stored.keys()) this.drop(name)
+    for (const name of [...this.stored.keys(), 'millrace_sink_progress']) this.drop(name)
     this.stored.clear()
   }
 

@@ -93,12 +93,13 @@ export class LoggedTables {
     }
   }
 
-  /** Changes with unknown columns fail the task, unless the status already says that their topic lacks rows. */
+  /** A repair makes up for changes with unknown columns. They fail the task unless one is allowed, or due anyway. */
   private skipUnreadable(path: Path, error: unknown): void {
-    const { states } = this.deps
+    const { config, states } = this.deps
     const reasons = states.reasonsOf(path.join('.'))
     const isMarked = reasons.includes('missed')
-    if (!(error instanceof UnreadableChanges && (isMarked || reasons.includes('unread')))) throw error
+    const maySkip = config['snapshot.mode'] === 'when_needed' || isMarked || reasons.includes('unread')
+    if (!(error instanceof UnreadableChanges && maySkip)) throw error
     states.mark(path.join('.'), 'missed', isMarked ? undefined : error.message)
   }
 
