@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -182,7 +183,7 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
     await using database = await createDatabase(server, 'CREATE TABLE other (id integer PRIMARY KEY)')
     const first = await streaming(await database.read())
     const { offsets } = first
-    first.commit = async () => undefined
+    first.commit = () => sleep(5)
     await database.sql.query(ITEMS)
     await first.take(2)
     await first.stop()
