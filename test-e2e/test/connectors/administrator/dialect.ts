@@ -13,6 +13,8 @@ export type Row = Readonly<Record<string, unknown>>
 
 /** Waits for the running connector. A wait that outlasts the patience throws. */
 export interface Waits {
+  /** Repeats a statement until the database accepts it. */
+  untilAccepted(statement: string): Promise<void>
   /** Waits until a change that is written now has arrived. */
   catchUp(): Promise<void>
   /** Waits until the topics equal these tables, and writes nothing. */

@@ -128,6 +128,16 @@ export class Oracle implements Waits {
     }
   }
 
+  async untilAccepted(statement: string): Promise<void> {
+    const { database, patienceMs } = this.deps
+    for (const endMs = performance.now() + patienceMs; ; await sleep(POLL_MS))
+      try {
+        return void (await database.query(statement))
+      } catch (error) {
+        if (performance.now() > endMs) throw new Fault('rejected write', String(error))
+      }
+  }
+
   /** The method writes several markers, because a snapshot can swallow some. */
   async catchUp(): Promise<void> {
     const { database, topics, connector, patienceMs } = this.deps

@@ -178,8 +178,9 @@ const HARMFUL: readonly Omit<Step, 'isHarmful'>[] = [
       model.harm(table)
       await run(`DELETE FROM ${table.name} WHERE id = ${id}`, `${alter} ${await database.dropKey(table.name)}`)
       await run(insert(model, table, [id]))
-      // PostgreSQL rejects updates until the connector has noticed that the key is gone.
       await session.check()
+      // PostgreSQL rejects updates until the connector's next look at the catalog has shown that the key is gone.
+      await session.oracle.untilAccepted(`UPDATE ${table.name} SET id = id WHERE false`)
       await run(
         `UPDATE ${table.name} SET ${column.name} = ${model.newValue(column)} WHERE id % 2 = 0`,
         `DELETE FROM ${table.name} WHERE id = ${model.drawId(table)}`,
