@@ -91,6 +91,11 @@ export declare class Admin extends BackupAdmin {
   } | null)[]>;
   deleteRecords(topic: string, partition: number, before: number, options?: CallOptions): Promise<number>;
   deleteRecordsOf(deletions: readonly RecordDeletion[], options?: CallOptions): Promise<readonly number[]>;
+  previewErasure(selection: ErasureSelection, options?: CallOptions): Promise<ErasurePreview>;
+  erase(selection: ErasureSelection, options?: EraseOptions): Promise<{
+    readonly id: string;
+  }>;
+  describeErasures(options?: DescribeErasuresOptions): Promise<readonly ErasureStatus[]>;
   writeBatch(topicPartition: TopicPartition, batch: Uint8Array, options?: CallOptions): Promise<number>;
   producers(topic: string, partition: number, options?: CallOptions): Promise<readonly PartitionProducer[]>;
   close(): void;
@@ -720,6 +725,10 @@ export interface DescribeConfigsOptions extends CallOptions {
   readonly synonyms?: boolean;
 }
 
+export interface DescribeErasuresOptions extends CallOptions {
+  readonly ids?: readonly string[];
+}
+
 export interface DescribeGroupsOptions extends CallOptions {
   readonly raw?: boolean;
   readonly subscriptions?: boolean;
@@ -748,6 +757,46 @@ export declare class EncodingError extends ClientError {
   readonly retriable: boolean;
   readonly fix: string;
   constructor(arg0: FormatContext, cause: unknown);
+}
+
+export interface EraseOptions extends ChangeOptions {
+  readonly tombstones?: boolean;
+}
+
+export interface ErasurePreview {
+  readonly records: number;
+  readonly partitions: readonly {
+    readonly partition: number;
+    readonly records: number;
+  }[];
+}
+
+export interface ErasureSelection {
+  readonly topic: string;
+  readonly keys?: readonly Data[];
+  readonly prefixes?: readonly Data[];
+  readonly keyHeader?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+export interface ErasureStatus {
+  readonly id: string;
+  readonly topic: string;
+  readonly keys: number;
+  readonly prefixes: number;
+  readonly stage: 'logs' | 'tiers' | 'backup' | 'done' | 'expired';
+  readonly requestedAt: number;
+  readonly finishedAt: number | null;
+  readonly backupsExpireAt: number | null;
+  readonly cleanBrokers: readonly number[];
+  readonly pendingBrokers: readonly number[];
+  readonly pendingTiers: number;
+  readonly checkedBytes: number;
+  readonly totalBytes: number;
+  readonly problems: readonly {
+    readonly broker: number;
+    readonly message: string;
+  }[];
 }
 
 export interface FailedAttempt {

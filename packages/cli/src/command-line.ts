@@ -30,6 +30,7 @@ import { addDisk } from './command-line/disks.ts'
 import { addMigrate } from './command-line/migrate.ts'
 import { addSchema } from './command-line/schemas.ts'
 import { addConnect, addConnector } from './command-line/connectors.ts'
+import { addErase } from './command-line/erase.ts'
 
 /**
  * Runs one command. If it fails, the process prints the reason on standard error and exits with code 1, or 2 for
@@ -70,6 +71,7 @@ export function createProgram(): Command {
   addQuery(program)
   addGroup(program)
   addDeadLetters(program)
+  addErase(program)
   addScheduled(program)
   addScheduler(program)
   addTransaction(program)

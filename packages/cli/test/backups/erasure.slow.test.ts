@@ -1,113 +1,95 @@
-// Follows docs/operate/erasure.md, and then searches all files.
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { promisify } from 'node:util'
-import { type Disk, parseProperties } from '@millrace/base'
-import { NonRetriableError, text } from '@millrace/client'
-import { codec, inflate, recordsSection, splitBatches } from '@millrace/records'
-import { streams } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
-import { expect, onTestFinished, test } from 'vitest'
-import { Site, valuesOf } from '../restore-site.ts'
+import { expect, test } from 'vitest'
+import { connectTo, run } from '../command.ts'
+import { contents, erase, ERASED, KEPT, searchDirectory, searchNodes, WAIT, withoutErased } from '../erased-files.ts'
+import { RARE_POINTS, Site, TIERED, until } from '../restore-site.ts'
 
-const GUIDE = readFileSync(new URL('../../../../docs/operate/erasure.md', import.meta.url), 'utf8')
-const SETTINGS = parseProperties(/```properties\n([^`]*)/.exec(GUIDE)?.[1] ?? '').map(({ key, value }) => [key, value])
-const [ERASED, KEPT] = ['Ada Lovelace', 'Grace Hopper']
 const DAY = '86400000'
-const EXPIRING = { partitions: 1, configs: { 'retention.ms': DAY, 'segment.ms': DAY } }
-const WAIT = { timeout: 40_000, interval: 200 }
+const PEOPLE = [
+  { key: 'ada', value: ERASED },
+  { key: 'grace', value: KEPT },
+]
+const TOPICS = ['local', 'tiered']
+const ADA = ['--topic', 'local', '--topic', 'tiered', '--key', 'ada']
+const properties = { ...RARE_POINTS, 'backup.interval.ms': '300', 'log.retention.check.interval.ms': '50' }
 
-/** Dead letters are compressed, so the batches of segments and packs are searched too. */
-function contains(path: string, bytes: Buffer, name: string): boolean {
-  const batches = /(\d{20}\.log|\.pack)$/.test(path) ? splitBatches(bytes) : []
-  const records = batches.map((batch) =>
-    Buffer.from(inflate(codec(batch, 0) ?? 'none', recordsSection(batch, 0), 1 << 20)),
-  )
-  return [bytes, ...records].some((content) => content.includes(name))
-}
-
-async function searchDisk(disk: Disk, directory: string, name: string): Promise<string[]> {
-  const found: string[] = []
-  for (const entry of await promisify(disk.list.bind(disk))(directory)) {
-    const path = `${directory}/${entry.name}`
-    if (entry.kind === 'directory') found.push(...(await searchDisk(disk, path, name)))
-    else {
-      const [file, bytes] = [disk.openBlocking(path, 'read'), Buffer.alloc(entry.size)]
-      file.readBlocking(0, bytes)
-      file.close(() => undefined)
-      if (contains(path, bytes, name)) found.push(path)
-    }
+/** Starts a cluster with a restore point, in which most records of `tiered` are only in the bucket and the cache. */
+async function start(site: Site) {
+  const topics = { local: {}, tiered: { configs: { ...TIERED, 'local.retention.ms': '1', 'retention.ms': '-1' } } }
+  const cluster = await site.cluster({ topics, properties: { ...properties, 'log.retention.ms': '-1' } })
+  const { admin } = cluster.client
+  const { topicId } = await admin.describeTopic('tiered')
+  for (let end = 2; end <= 6; end += 2) {
+    for (const topic of TOPICS) await cluster.send(topic, PEOPLE)
+    await until(() => cluster.node(1).broker?.context.image.tierHead(topicId, 0)?.endOffset === end)
   }
-  return found
+  await until(async () => !(await searchNodes(cluster, [1])).some((path) => /tiered-0\/0+\.log$/.test(path)))
+  const kept = withoutErased(await contents(cluster, 'tiered'))
+  expect(kept).toHaveLength(3)
+  await admin.backUpCluster()
+  return { cluster, kept, before: new Date(cluster.now()).toISOString() }
 }
 
-function searchFiles(directory: string, name: string): string[] {
-  return readdirSync(directory, { recursive: true, withFileTypes: true })
-    .flatMap((entry) => (entry.isFile() ? join(entry.parentPath, entry.name) : []))
-    .filter((path) => contains(path, readFileSync(path), name))
+async function expectErased(cluster: TestCluster, kept: readonly string[], topics = TOPICS): Promise<void> {
+  for (const topic of topics) expect(await contents(cluster, topic)).toEqual(kept)
+  expect(await searchNodes(cluster, [1])).toEqual([])
 }
 
-/** Lets days pass until the search finds nothing, but no more than the guide allows. */
-async function goneWithin(cluster: TestCluster, days: number, search: () => Promise<string[]> | string[]) {
-  for (let day = 0; day < days; day++) await cluster.advance('1d')
-  await expect.poll(() => cluster.advance('2m').then(search), WAIT).toEqual([])
-}
-
-test('no file has the erased person after the deadlines, and the others remain', { timeout: 180_000 }, async () => {
+test('only earlier restore points keep the records, until they expire', async () => {
   const site = new Site()
-  const stateDir = mkdtempSync(join(tmpdir(), 'millrace-erasure-'))
-  onTestFinished(() => rmSync(stateDir, { recursive: true, force: true }))
-  const topics = { people: { partitions: 1, configs: { 'cleanup.policy': 'compact' } }, dead: EXPIRING }
-  const properties = { ...Object.fromEntries(SETTINGS), 'backup.interval.ms': '200', 'backup.retention.ms': DAY }
-  const cluster = await site.cluster({ topics, properties })
-  const onBroker = () => searchDisk(cluster.disk(1), '/data', ERASED)
-  const app = streams('directory')
-  app.table('people', { value: text })
-  const runUntil = async (key: string, value: string | undefined): Promise<void> => {
-    await using worker = await app.run({ ...cluster.connection, stateDir })
-    await expect.poll(async () => (await worker.store('people').get(key)) ?? undefined, WAIT).toBe(value)
-  }
-
-  const others = Array.from({ length: 200 }, (_, at) => ({ key: `other-${at}`, value: KEPT }))
-  await cluster.send('people', [{ key: '1', value: ERASED }, ...others])
-  const consumer = cluster.client.consumer({
-    group: 'mail',
-    topics: ['people'],
-    from: 'earliest',
-    value: text,
-    until: 'end',
-  })
-  await consumer.run({ deadLetter: 'dead' }, ({ value }) => {
-    if (value === ERASED) throw new NonRetriableError('no address')
-  })
-  await runUntil('1', ERASED)
-  await expect
-    .poll(async () => (await onBroker()).toSorted().join(), WAIT)
-    .toMatch(/dead-0.*changelog-0.*journal.*people-0/)
-  for (const directory of [site.directory, stateDir])
-    await expect.poll(() => searchFiles(directory, ERASED), WAIT).not.toEqual([])
-
-  await cluster.client.producer().send({ topic: 'people', key: '1', value: null })
-  await runUntil('1', undefined)
-  await goneWithin(cluster, 2, onBroker)
-  rmSync(stateDir, { recursive: true })
-  await runUntil('other-0', KEPT)
-  expect(searchFiles(stateDir, ERASED)).toEqual([])
-
-  const packs = site.files('**/*.pack')
-  await cluster.advance('7d')
-  await expect.poll(() => searchFiles(site.directory, KEPT).some((path) => !packs.includes(path)), WAIT).toBe(true)
-  await goneWithin(cluster, 1, () => searchFiles(site.directory, ERASED))
+  const { cluster, kept } = await start(site)
+  expect(await searchNodes(cluster, [1])).toContainEqual(expect.stringContaining('cache'))
+  const old = searchDirectory(site.directory)
+  expect(await erase(cluster, ...ADA)).toMatchObject(TOPICS.map((topic) => ({ topic, stage: 'done' })))
+  await expectErased(cluster, kept)
+  expect(old).toEqual(expect.arrayContaining(searchDirectory(site.directory)))
+  await cluster.advance('1d')
+  const stages = async () => (await cluster.client.admin.describeErasures()).map(({ stage }) => stage)
+  await expect.poll(() => cluster.advance('2h').then(stages), WAIT).toEqual(['expired', 'expired'])
+  await expect.poll(() => cluster.advance('2h').then(() => searchDirectory(site.directory)), WAIT).toEqual([])
   await cluster.close()
   const restored = await site.cluster()
-  await site.report(restored)
-  expect((await valuesOf(restored, 'people')).filter((value) => value !== null)).toEqual(others.map(() => KEPT))
+  expect(await site.report(restored)).toMatchObject({ damage: [] })
+  await expectErased(restored, kept)
+})
+
+test('a restore from an earlier point leaves the records out, and erases the bucket again', async () => {
+  const site = new Site()
+  const { cluster, kept, before } = await start(site)
+  await erase(cluster, ...ADA)
+  for (const topic of TOPICS)
+    expect(await site.restore(cluster, '--topic', topic, '--as', `${topic}2`, '--at', before)).toMatchObject({
+      code: 0,
+    })
+  await expectErased(cluster, kept, ['local2', 'tiered2'])
+  await cluster.close()
+  const restored = await site.cluster({ properties })
+  await site.report(restored, '--at', before)
+  await expectErased(restored, kept)
+  await expect
+    .poll(() => restored.client.admin.describeErasures(), WAIT)
+    .toMatchObject(TOPICS.map(() => ({ stage: 'done' })))
+  await expectErased(restored, kept)
+})
+
+test('a topic that was deleted during its erasure comes back without the records', async () => {
+  const { cluster, kept } = await start(new Site())
+  await erase(cluster, ...ADA, '--no-wait')
+  const { admin } = cluster.client
+  await admin.deleteTopics(TOPICS)
+  const stages = async () => (await admin.describeErasures()).map(({ stage }) => stage)
+  await expect.poll(stages, WAIT).toEqual(['done', 'done'])
+  for (const topic of TOPICS)
+    expect(await run(['topic', 'undelete', topic, ...connectTo(cluster)])).toMatchObject({ code: 0 })
+  await expectErased(cluster, kept)
+  await expect.poll(stages, WAIT).toEqual(['done', 'done'])
 })
 
 test('an expired record leaves the journal of an idle broker', async () => {
-  const cluster = await new Site().cluster({ topics: { visits: { ...EXPIRING, records: [{ value: ERASED }] } } })
-  const search = () => searchDisk(cluster.disk(1), '/data', ERASED)
+  const visits = { configs: { 'retention.ms': DAY, 'segment.ms': DAY }, records: [{ value: ERASED }] }
+  const cluster = await new Site().cluster({ topics: { visits } })
+  const search = () => searchNodes(cluster, [1])
   expect((await search()).join()).toContain('journal')
-  await goneWithin(cluster, 2, search)
+  for (let day = 0; day < 2; day++) await cluster.advance('1d')
+  await expect.poll(() => cluster.advance('2m').then(search), WAIT).toEqual([])
 })

@@ -8,6 +8,8 @@ import {
   DebugNodeApi,
   DescribeBrokerHealthApi,
   DescribeDemotedLagApi,
+  DescribeErasuresApi,
+  EraseRecordsApi,
   PruneStateApi,
   DescribeIntegrityApi,
   VerifyReplicasApi,
@@ -78,6 +80,13 @@ const TASKS: Readonly<Record<string, Task>> = {
     calls: [({ integrity }) => integrity.describe(1)],
   },
   'Verify a topic': { apis: [VerifyReplicasApi], calls: [({ integrity }) => integrity.verify('carts')] },
+  'Erase keys': { apis: [EraseRecordsApi], calls: [(admin) => admin.erase({ topic: 'carts', keys: ['ada'] })] },
+  'See the erasures of the topics that you may describe': {
+    apis: [DescribeErasuresApi],
+    listsTopics: true,
+    prepare: (admin) => admin.erase({ topic: 'layoffs', keys: ['ada'] }),
+    calls: [(admin) => admin.describeErasures()],
+  },
   'Demote or promote a broker': { apis: [AlterDemotionApi], calls: [({ health }) => health.promote([1])] },
   'Prune groups or transactional IDs': {
     apis: [PruneStateApi],

@@ -1,9 +1,10 @@
-import type { Accepted, Done, Lane, PeerStream, Refusal, StateReport, Steps, World } from '@millrace/base'
+import type { Accepted, Done, Lane, PeerStream, Refusal, StateReport, Steps, Uuid, World } from '@millrace/base'
 import { type ClusterImage, leaderlessPartitions, originalReplicas } from '@millrace/metadata'
 import { firstProducerId } from '@millrace/settings'
 import type { Hello } from '@millrace/rpc'
 import type { Rebalance } from '@millrace/groups'
 import { Backups } from './backup/backups.ts'
+import type { Broker } from './broker-role.ts'
 import { TrustedClock } from './clock/trusted-clock.ts'
 import type { DiskReport } from './controller-link/disk-report.ts'
 import type { MembershipEvents } from './controller-link/membership-events.ts'
@@ -23,7 +24,6 @@ import { IgnoredSettings } from './ignored-settings.ts'
 import type { BrokerInspection } from './inspection.ts'
 import { LagService } from './lag/lag-service.ts'
 import { CurrentShareOffsets } from './lag/share-offsets.ts'
-import type { GroupLags } from './lag/types.ts'
 import { Lifecycle } from './lifecycle.ts'
 import { brokerCounters, type BrokerStatus } from './metrics.ts'
 import { NodeStreams } from './node-streams/node-streams.ts'
@@ -48,68 +48,10 @@ import { Turn } from './turn.ts'
 import type { BrokerConfig, BrokerContext } from './types.ts'
 import { demotedFollowers, StandbyQueries } from './replicas/demoted-followers.ts'
 import { Integrity } from './integrity/integrity.ts'
-
-/** The broker role of one node. */
-export interface Broker {
-  /** The broker state that the Kafka API handlers use. */
-  readonly context: BrokerContext
-  readonly standbys: StandbyQueries
-  /**
-   * Recovers the logs, registers with the controller and starts following the metadata. Calls `done` once the broker
-   * serves clients.
-   *
-   * On failure, `done` receives an `IoError` (log directories) or a `MillraceError` (registration), and the caller must
-   * stop the broker.
-   */
-  start(done: (error: Error | null, value: void) => void): void
-  /**
-   * Performs a controlled shutdown. Asks the controller to move all leaderships away and waits up to the timeout. Then
-   * responds to waiting clients, syncs the logs and marks them as cleanly closed. Call it once, at any time after
-   * `start`.
-   *
-   * `silent` is called when all responses have been sent. The caller should close client connections at that point,
-   * because syncing many logs takes seconds.
-   */
-  stop(done: Done<void>, silent?: () => void): void
-  /**
-   * Accepts a stream from another broker. `hello.purpose` identifies a follower (`replication`), a group coordinator
-   * (`offsets`), or a client inside that node (`kafka` or `kafkaUser`).
-   */
-  accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal
-  /** Carries Kafka's protocol and HTTP between nodes. */
-  readonly nodeStreams: NodeStreams
-  /** Lets the node's services send and serve inter-broker requests. */
-  readonly requests: Pick<BrokerRequests, 'serve' | 'send'>
-  /** The consumer lag of the groups that this broker coordinates. */
-  readonly lags: GroupLags
-  /** Returns the use of each budget for state that clients create. */
-  stateReports(): readonly StateReport[]
-  /** Tiered storage, or null if `remote.log.storage.url` is not set. */
-  readonly tiering: BrokerTiering | null
-  /** Restore points. Null without `remote.log.storage.url`. */
-  readonly backups: Backups | null
-  /** The current time according to a majority of the cluster's clocks; see `TrustedClock.reachedMs`. */
-  reachedMs(): number
-  /** Called after each metadata change. `hasNewConfigs` is true if any topic's settings may have changed. */
-  readonly imageListeners: Set<(hasNewConfigs: boolean) => void>
-  /** Tells the controller whether other nodes can connect to this one. */
-  readonly health: Pick<HealthMonitor, 'reportReachability'>
-  /** Called when the metadata has changed, before the broker acts on it, so that revoked access ends first. */
-  checkAccess: () => void
-  /** Returns the broker's status for health checks and metrics. */
-  status(): BrokerStatus
-  readonly inspection: BrokerInspection
-}
-
-/** The kinds of streams that `Broker.accept` handles. */
-export const BROKER_PURPOSES: ReadonlySet<Hello['purpose']> = new Set([
-  'replication',
-  'offsets',
-  'requests',
-  'kafka',
-  'kafkaUser',
-  'console',
-])
+import { DiskErasure } from './erasure/disk-erasure.ts'
+import { ErasureUpdates } from './erasure/erasure-updates.ts'
+import { Erasures } from './erasure/erasures.ts'
+import { KnownErasures } from './erasure/known-erasures.ts'
 
 /** Builds a broker. It does nothing before `start`. */
 export function createBroker(world: World, config: BrokerConfig): Broker {
@@ -140,6 +82,7 @@ class BrokerNode implements Broker, BrokerInspection {
   private readonly handovers: Handovers
   private readonly replicaSet: ReplicaSet
   private readonly integrity: Integrity
+  private readonly erasures: Erasures
   private readonly diskMoves: DiskMoves
   private readonly ignoredSettings: IgnoredSettings
   private readonly lifecycle: Lifecycle
@@ -179,9 +122,24 @@ class BrokerNode implements Broker, BrokerInspection {
     const heartbeatSoon = (): void => membership.heartbeatSoon()
     const disks = (this.disks = new Disks(env, { directories, clock, heartbeatSoon }))
     const lag = new EventLoopLag(host, counters)
-    const tiering = (this.tiering = createTiering({ world, config, clock, membership, slots, directories }))
+    const erasures = new KnownErasures(image)
+    const updates = new ErasureUpdates(membership, config.nodeId)
+    const tiering = (this.tiering = createTiering({ world, config, clock, membership, slots, directories, erasures }))
     const backups = (this.backups =
-      tiering && new Backups(world, { config, clock, membership, slots, requests, tiering }))
+      tiering && new Backups(world, { config, clock, membership, slots, requests, tiering, erasures, updates }))
+    const remote = tiering?.reads ?? null
+    const released = (topicId: Uuid): void => this.replicaSet.resumeTopic(topicId)
+    const diskErasure = new DiskErasure(world, { known: erasures, directories, cache: remote, released })
+    this.erasures = new Erasures(env, {
+      known: erasures,
+      disks: diskErasure,
+      updates,
+      membership,
+      requests,
+      slots,
+      uploads: tiering?.uploads ?? null,
+      backups,
+    })
 
     // Groups and transactions.
     const replicas = new ServedReplicas({ config, clock, slots, membership, directories })
@@ -204,8 +162,8 @@ class BrokerNode implements Broker, BrokerInspection {
 
     // The replicas.
     const handovers = (this.handovers = new Handovers(env, slots, disks.acknowledged))
-    const remote = tiering?.reads ?? null
-    const integrity = (this.integrity = new Integrity(env, { image, slots, directories, requests, remote, backups }))
+    const integrity = new Integrity(env, { image, slots, directories, requests, remote, backups, erasures })
+    this.integrity = integrity
     const replicaDeps: ReplicaDeps = {
       world,
       brokerId: config.nodeId,
@@ -220,6 +178,8 @@ class BrokerNode implements Broker, BrokerInspection {
       acknowledged: disks.acknowledged,
       hanging,
       repairs: integrity.repairs,
+      erasures,
+      diskErasure,
       handovers,
       ticks,
       pending,
@@ -263,6 +223,7 @@ class BrokerNode implements Broker, BrokerInspection {
       replicaSet,
       diskMoves: this.diskMoves,
       integrity,
+      erasures: this.erasures,
     })
     this.connect()
     this.context = {
@@ -270,6 +231,7 @@ class BrokerNode implements Broker, BrokerInspection {
       config,
       image,
       integrity,
+      erasures: this.erasures,
       logDirMoves: this.diskMoves,
       checkpoint: (done) => this.disks.directories.checkpoint(done),
       replicas,
@@ -342,6 +304,7 @@ class BrokerNode implements Broker, BrokerInspection {
     this.streams.brokersChanged(changes.all ? image.brokers.keys() : changes.brokers)
     if (changes.all || changes.brokers.size > 0) this.health.brokersChanged()
     this.tiering?.uploads.imageChanged()
+    this.erasures.imageChanged()
     failures.imageChanged(changes)
     this.lifecycle.imageChanged()
     for (const listener of this.imageListeners) listener(changes.all || changes.topicConfigs.size > 0)

@@ -1,5 +1,5 @@
-export { BROKER_PURPOSES, createBroker } from './broker.ts'
-export type { Broker } from './broker.ts'
+export { type Broker, BROKER_PURPOSES } from './broker-role.ts'
+export { createBroker } from './broker.ts'
 export type { BackupStatus } from './backup/backup-calls.ts'
 export type { Backups } from './backup/backups.ts'
 export { metadataMarks } from './backup/coverage.ts'

@@ -41,6 +41,7 @@ interface LifecycleDeps {
   readonly requests: BrokerRequests
   readonly lags: LagService
   readonly integrity: { start(): void; stop(): void }
+  readonly erasures: { stop(): void }
   readonly backups: { stop(): void } | null
   readonly tiering: { start(): void; stop(): void } | null
 }
@@ -208,6 +209,7 @@ export class Lifecycle {
     tasks.end()
     this.deps.diskMoves.stop()
     this.deps.integrity.stop()
+    this.deps.erasures.stop()
     lags.end()
     this.deps.backups?.stop()
     this.deps.tiering?.stop()

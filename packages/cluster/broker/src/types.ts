@@ -15,6 +15,7 @@ import type { ShareOffsets } from './lag/types.ts'
 import type { ProducedTransaction, ReplicaTransactions, Transactions } from './transactions/types.ts'
 import type { RemoteSizes } from './tiering/status.ts'
 import type { BrokerIntegrity } from './integrity/types.ts'
+import type { BrokerErasures } from './erasure/types.ts'
 
 /** The configuration of a broker. Values are validated already; times are in milliseconds. */
 export interface BrokerConfig {
@@ -466,6 +467,7 @@ export interface BrokerContext {
   readonly image: ClusterImage
   readonly replicas: Replicas
   readonly integrity: BrokerIntegrity
+  readonly erasures: BrokerErasures
   /** The lag of the demoted brokers in the partitions that this broker leads. */
   demotedFollowers(): readonly DemotedFollower[]
   readonly logDirMoves: LogDirMoves

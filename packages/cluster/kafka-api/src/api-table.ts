@@ -73,6 +73,8 @@ import {
   UnregisterBrokerApi,
   UpdateFeaturesApi,
   WriteTxnMarkersApi,
+  DescribeErasuresApi,
+  EraseRecordsApi,
 } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
 import { type AccessRule, allowAll, onCluster } from './access/access.ts'
@@ -159,6 +161,7 @@ import {
 } from './apis/broker-health.ts'
 import { pruneState, pruneStateAccess } from './apis/prune-state.ts'
 import { describeIntegrity, describeIntegrityAccess, verifyReplicas, verifyReplicasAccess } from './apis/integrity.ts'
+import { describeErasures, describeErasuresAccess, eraseRecords, eraseRecordsAccess } from './apis/erasure.ts'
 
 type Versions = readonly [min: number, max: number]
 
@@ -271,6 +274,8 @@ export const API_TABLE: readonly ServedApi[] = [
   served(PruneStateApi, [0, 0], pruneStateAccess, pruneState),
   served(VerifyReplicasApi, [0, 0], verifyReplicasAccess, verifyReplicas),
   served(DescribeIntegrityApi, [0, 0], describeIntegrityAccess, describeIntegrity),
+  served(EraseRecordsApi, [0, 0], eraseRecordsAccess, eraseRecords),
+  served(DescribeErasuresApi, [0, 0], describeErasuresAccess, describeErasures),
 ]
 
 /** The APIs of a broker with remote storage. */

@@ -93,6 +93,11 @@ export class FakeBroker implements BrokerContext {
       repaired: [],
     }),
   }
+  readonly erasures: BrokerContext['erasures'] = {
+    erase: async () => ({ errorCode: ErrorCode.NONE, errorMessage: null, keepsTombstones: false }),
+    describe: async () => [],
+    filter: (_log, batches) => [...batches],
+  }
   checkpoint = (done: (error: null) => void): void => done(null)
   readonly demotedFollowers = (): [] => []
   readonly load = { lag: { shareOf: () => 0 }, counters: { stalls: 0, stalledUs: 0 }, disks: [] }

@@ -108,3 +108,13 @@ export { changesReachability } from './brokers/reachability.ts'
 export { isOutsideTerms, latestTermId } from './controller-terms.ts'
 export { METADATA_TOPIC } from './topics/topics.ts'
 export { automaticFactor, PENDING_FACTOR } from './placement/pending-replicas.ts'
+export {
+  type Erasure,
+  erasureProgress,
+  erasureRefusal,
+  erasuresIn,
+  type ErasureStage,
+  reachedStage,
+  uncleanBrokers,
+  uncleanTiers,
+} from './topics/erasures.ts'

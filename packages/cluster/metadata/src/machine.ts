@@ -45,6 +45,7 @@ import { locateTier } from './tiering/tier-location.ts'
 import { createPartitions, createTopics, deleteTopics } from './topics/topics.ts'
 import { setDemotion } from './brokers/demotions.ts'
 import { setReachability } from './brokers/reachability.ts'
+import { beginErasure, reportErasures } from './topics/erasures.ts'
 
 /**
  * The controller's logic as a state machine. `handle` turns a request into a decision: a response and a list of
@@ -113,6 +114,8 @@ const HANDLERS: Handlers = {
   restoreMetadata,
   locateTier,
   commitTiers,
+  beginErasure,
+  reportErasures,
 }
 
 const PRODUCER_ID_BLOCK = 1000

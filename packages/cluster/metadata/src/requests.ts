@@ -6,6 +6,7 @@ import type { DirectoryAssignment, LogDirReport } from './brokers/log-dirs.ts'
 import type { MetadataRecord } from './records/records.ts'
 import type { RestoreStep } from './tiering/restore-state.ts'
 import type { TierCommit } from './tiering/tier-head.ts'
+import type { TableRows } from './records/table-records.ts'
 
 /** The outcome of one part of a request. `message` is human-readable; null if the error code is sufficient. */
 export interface Outcome {
@@ -426,6 +427,27 @@ export interface Requests {
       readonly generation?: number
     }
     response: readonly ErrorCode[]
+  }
+  /** An erasure from the bucket is one that the metadata has lost in a restore or recovery. It is never refused. */
+  beginErasure: {
+    request: { readonly id: Uuid; readonly erasure: TableRows['erasure']; readonly isFromBucket: boolean }
+    response: Outcome
+  }
+  reportErasures: {
+    request: {
+      readonly brokerId: number
+      readonly brokerEpoch: number
+      /** All erasures in the stage `logs` for which the broker's disks are clean, or null to report nothing on them. */
+      readonly logs: readonly Uuid[] | null
+      readonly tiers: readonly { readonly id: Uuid; readonly partition: number; readonly leaderEpoch: number }[]
+      /** The erasures for which the restore point `point` is clean. */
+      readonly saved: readonly Uuid[]
+      readonly point: string | null
+      /** The erasures whose earlier restore points are gone. */
+      readonly expired: readonly Uuid[]
+      readonly nowMs: number
+    }
+    response: Outcome
   }
   restoreMetadata: { request: RestoreStep; response: Outcome }
   allocateProducerIds: {

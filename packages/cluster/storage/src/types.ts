@@ -1,6 +1,7 @@
 import type { Disk, DiskDelay, Done, Histogram, IoError, Steps, Uuid } from '@millrace/base'
 import type { TimestampHit } from '@millrace/records'
 import type { Donor, LogIdentity, LogIntegrity } from './integrity/types.ts'
+import type { ErasedDirectory } from './erasure/types.ts'
 
 export type { BatchVerdict, TimestampHit } from '@millrace/records'
 
@@ -402,6 +403,8 @@ export interface LogDirectory {
   integrity(log: PartitionLog): LogIntegrity
   /** Provides donors that read a log's former copies in `stray/`. */
   readonly strays: { donor(log: LogIdentity): Donor }
+  /** Removes erased records from the directory's files. */
+  readonly erasure: ErasedDirectory<PartitionLog>
   /** Closes a log and moves its directory to `stray/`. */
   moveAside(log: PartitionLog, done: Done<void>): void
   /** Moves the directory of a quarantined or diverged log to `stray/`, and creates an empty log at `offset`. */

@@ -227,3 +227,15 @@ export {
 } from './messages/integrity.ts'
 export { PruneStateApi, PruneStateRequest, PruneStateResponse } from './messages/prune-state.ts'
 export { deadLetterTopic, retryTopic } from './group-topics.ts'
+export {
+  DescribeErasuresApi,
+  DescribeErasuresRequest,
+  DescribeErasuresResponse,
+  EraseRecordsApi,
+  EraseRecordsRequest,
+  EraseRecordsResponse,
+  MAX_ERASED_KEYS,
+  UpdateErasuresApi,
+  UpdateErasuresRequest,
+  UpdateErasuresResponse,
+} from './messages/erasure.ts'

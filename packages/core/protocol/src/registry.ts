@@ -69,6 +69,7 @@ import { PruneStateApi } from './messages/prune-state.ts'
 import { DebugNodeApi } from './messages/debug.ts'
 import { RestoreClusterApi, RestoreMetadataApi } from './messages/restore.ts'
 import { AlterDemotionApi, DescribeBrokerHealthApi, DescribeDemotedLagApi } from './messages/broker-health.ts'
+import { DescribeErasuresApi, EraseRecordsApi, UpdateErasuresApi } from './messages/erasure.ts'
 
 /** All declared APIs, ordered by key. A broker advertises only the APIs that it has a handler for. */
 export const APIS: readonly Api[] = Object.freeze([
@@ -151,6 +152,9 @@ const BY_KEY: ReadonlyMap<number, Api> = new Map(
     PruneStateApi,
     DescribeIntegrityApi,
     VerifyReplicasApi,
+    EraseRecordsApi,
+    DescribeErasuresApi,
+    UpdateErasuresApi,
   ].map((api) => [api.key, api]),
 )
 

@@ -17,6 +17,13 @@ export type {
   ConfigSynonym,
   DescribeConfigsOptions,
 } from './admin/configs.ts'
+export type {
+  DescribeErasuresOptions,
+  EraseOptions,
+  ErasurePreview,
+  ErasureSelection,
+  ErasureStatus,
+} from './admin/erasure.ts'
 export { FeatureAdmin } from './admin/features.ts'
 export type { Feature, FeatureOptions, Finalization } from './admin/features.ts'
 export type { GroupLag, OffsetReset, PartitionLag } from './admin/group-lag.ts'

@@ -22,7 +22,7 @@ import {
 } from './backup-calls.ts'
 import { closedTopics, countUncovered, unfencedBrokers } from './coverage.ts'
 import { LocalCuts } from './local-cuts.ts'
-import { PointTaker } from './point-taker.ts'
+import { PointTaker, type PointTakerDeps } from './point-taker.ts'
 import { Withdrawals } from './withdrawals.ts'
 
 const TICK_MS = 250
@@ -40,7 +40,7 @@ const SHUTDOWN_MS = 3000
 const MAX_CLOSED_TOPICS = 20
 const INCOMPLETE = 'restore points go on without some records; repair these partitions or give them a leader'
 
-export interface BackupsDeps {
+export interface BackupsDeps extends Pick<PointTakerDeps, 'erasures' | 'updates'> {
   readonly config: BrokerConfig
   readonly membership: Membership
   readonly requests: BrokerRequests
@@ -136,6 +136,12 @@ export class Backups {
 
   get uploadedBytes(): number {
     return this.cuts.uploadedBytes
+  }
+
+  /** Why this broker has not taken the restore point that an erasure waits for, or null. */
+  get erasureProblem(): string | null {
+    if (this.takerId !== this.deps.config.nodeId) return null
+    return this.unavailableReason ?? this.failure ?? this.taker?.erased.problem ?? null
   }
 
   get status(): BackupStatus {
@@ -266,6 +272,8 @@ export class Backups {
       clock,
       bucket: this.bucket,
       call: this.call,
+      erasures: this.deps.erasures,
+      updates: this.deps.updates,
       properties: () => this.properties(),
       confirm: () => this.confirm(),
     }))

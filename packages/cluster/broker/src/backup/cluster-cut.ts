@@ -48,7 +48,7 @@ export interface ClusterCutDeps {
   /** Why each of the other brokers cannot take part. The partitions that they lead are unavailable. */
   readonly absent: ReadonlyMap<number, string>
   readonly coversAll: boolean
-  /** The start of the current period of full backups. */
+  /** The start of the current period of full backups, or the end of a later erasure. */
   readonly fullSinceMs: number
   /** The partitions without a working leader, and those with damage that a repair may still remove. */
   readonly stragglers: Readonly<Record<'unavailable' | 'damaged', Stragglers>>

@@ -23,11 +23,15 @@ import {
   type References,
   type SavedLog,
 } from '@millrace/tiering'
+import { isGap } from '@millrace/records'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
 import { type BackupCalls, BackupError, type TakenPoint } from './backup-calls.ts'
 import { ClusterCut, type ClusterCutDeps } from './cluster-cut.ts'
 import { countUncovered, cutParticipants, metadataMarks, unfencedBrokers } from './coverage.ts'
 import { Stragglers } from './stragglers.ts'
+import { ErasedPoints } from './erased-points.ts'
+import type { KnownErasures } from '../erasure/known-erasures.ts'
+import type { ErasureUpdates } from '../erasure/erasure-updates.ts'
 
 const RETENTION = ['retention.ms', 'retention.bytes', 'cleanup.policy']
 const UNFINISHED_MS = 3_600_000
@@ -49,6 +53,8 @@ export interface PointTakerDeps {
   readonly clock: TrustedClock
   readonly bucket: Bucket
   readonly call: BrokerCall<BackupCalls>
+  readonly erasures: KnownErasures
+  readonly updates: ErasureUpdates
   /** The current settings of this broker. */
   readonly properties: () => Properties
   /** Refreshes the metadata image, and rejects if this broker is no longer responsible for taking restore points. */
@@ -61,6 +67,7 @@ export interface PointTakerDeps {
  */
 export class PointTaker {
   readonly writer: PointWriter
+  readonly erased: ErasedPoints
   /** The cut of the latest attempt, whether running or finished. */
   cut: ClusterCut | null = null
   private readonly world: Pick<World, 'clock' | 'random' | 'log'>
@@ -79,7 +86,11 @@ export class PointTaker {
   constructor(world: Pick<World, 'clock' | 'random' | 'log'>, deps: PointTakerDeps) {
     this.world = world
     this.deps = deps
-    this.writer = new PointWriter(deps.bucket, world, deps.owner)
+    const { image, bucket, erasures, updates } = deps
+    const writer = (this.writer = new PointWriter(bucket, world, deps.owner, (log, batch) =>
+      erasures.erase(log, [batch]).every((erased) => isGap(erased, 0)),
+    ))
+    this.erased = new ErasedPoints({ image, bucket, writer, updates })
     this.stragglers = { unavailable: new Stragglers(world.clock), damaged: new Stragglers(world.clock) }
     this.abandoned = new AbandonedPartitions(deps.bucket, deps.image, deps.owner)
   }
@@ -100,8 +111,10 @@ export class PointTaker {
       if (isFull) await this.deps.bucket.runInTurns(this.writer.dropOlderExtents())
       // What an incomplete point lacks can come back without a change of any offset.
       const isCurrent = isSame && this.writer.newest !== null && this.writer.incomplete.length === 0
-      const isDue = !isCurrent || isRequested || isFull
-      const point = isDue ? await this.write({ ...participants, coversAll, fullSinceMs }) : null
+      const isDue = (await this.erased.prepare()) || !isCurrent || isRequested || isFull
+      const reusableSinceMs = Math.max(fullSinceMs, this.erased.cleanSinceMs)
+      const point = isDue ? await this.write({ ...participants, coversAll, fullSinceMs: reusableSinceMs }) : null
+      if (point !== null) await this.erased.conclude(point.key)
       this.marks = marks
       this.decidedMs = nowMs
       this.refusedSinceUs = null
@@ -155,6 +168,7 @@ export class PointTaker {
     await this.protect(isStuck ? [] : kept)
     await this.writer.verify()
     await this.abandoned.sweep(kept)
+    await this.erased.collectGarbage()
     // Abort unfinished uploads, and ignore failures. We may lack the separate permission that this needs, and the
     // bucket's lifecycle rules can do the same cleanup.
     await bucket.abortUploads(POINTS_PREFIX, UNFINISHED_MS).catch(() => undefined)

@@ -46,6 +46,7 @@ export interface IntegrityDeps {
   readonly requests: BrokerRequests
   readonly remote: RemoteReads | null
   readonly backups: RepairsDeps['backups']
+  readonly erasures: RepairsDeps['erasures']
 }
 
 /** Builds the parts that find and repair damage, and serves their requests. See docs/internals/scrubbing.md. */
@@ -58,12 +59,12 @@ export class Integrity implements BrokerIntegrity {
   private readonly verifications: Verifications
 
   constructor(env: BrokerEnv, deps: IntegrityDeps) {
-    const { image, slots, directories, requests, remote, backups } = deps
+    const { image, slots, directories, requests, remote, backups, erasures } = deps
     const { intervalMs } = this
     this.env = env
     this.deps = deps
     const peers = new Peers(env, image, requests)
-    const repairs = (this.repairs = new Repairs(env, { slots, peers, remote, backups }))
+    const repairs = (this.repairs = new Repairs(env, { slots, peers, remote, backups, erasures }))
     this.retired = new RetiredLogs(env, { image, directories, peers })
     this.scrubbers = new Map(
       directories.list.map((directory) => [directory, new Scrubber(env, { directory, slots, repairs, intervalMs })]),
@@ -130,13 +131,17 @@ export class Integrity implements BrokerIntegrity {
 
   private report(replica: BrokerReplica, id: string, range: ComparedRange): ReplicaReport {
     const { log, directory, machine } = replica
+    const { erasures, image } = this.deps
+    const verification = id === '' ? undefined : this.verifications.poll(replica, id, range)
+    // Replicas erase at different times, but end up with the same batches.
+    const sinceIndex = verification ? (verification.metadataIndex ??= image.index) : image.index
+    const isErasing = (erasures.topics.get(log.topicId)?.logsCleanIndex ?? 0) > sinceIndex
     const bounds = {
-      unchangedFrom: Math.max(log.logStart, log.compactionMark.endOffset),
+      unchangedFrom: Math.max(log.logStart, log.compactionMark.endOffset, isErasing ? erasures.endIn(log) : 0),
       highWatermark: Math.min(machine.highWatermark, log.endOffset),
       totalBytes: log.sizeBytes,
     }
-    if (id === '') return { ...NO_REPORT, ...bounds }
-    const verification = this.verifications.poll(replica, id, range)
+    if (verification === undefined) return { ...NO_REPORT, ...bounds }
     if (verification === null)
       return { ...NO_REPORT, unavailable: 'too many verifications of this replica are running' }
     if (verification.problem !== null) return { ...NO_REPORT, unavailable: verification.problem }

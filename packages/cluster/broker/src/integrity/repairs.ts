@@ -8,6 +8,7 @@ import type { ReplicaSlots } from '../replicas/replica-slots.ts'
 import type { RemoteReads } from '../tiering/remote-reads.ts'
 import { bucketDonor, pointDonor } from './bucket-donor.ts'
 import type { Peers } from './peers.ts'
+import type { KnownErasures } from '../erasure/known-erasures.ts'
 
 const RETRY_US = { first: 250_000, max: 10_000_000 }
 /** The next attempt waits at least this many times as long as the failed repairs of the last one took. */
@@ -52,6 +53,7 @@ export interface RepairsDeps {
   readonly peers: Peers
   readonly remote: RemoteReads | null
   readonly backups: Pick<Backups, 'savedCopies'> | null
+  readonly erasures: KnownErasures
 }
 
 /**
@@ -66,12 +68,14 @@ export class Repairs {
   private readonly peers: Peers
   private readonly remote: RemoteReads | null
   private readonly backups: RepairsDeps['backups']
+  private readonly erasures: KnownErasures
   private readonly repairs = new Map<PartitionLog, Repair>()
   private readonly counts = new WeakMap<PartitionLog, number>()
   private timer: Timer | null = null
   private isStopped = false
 
-  constructor(env: BrokerEnv, { slots, peers, remote, backups }: RepairsDeps) {
+  constructor(env: BrokerEnv, { slots, peers, remote, backups, erasures }: RepairsDeps) {
+    this.erasures = erasures
     this.env = env
     this.slots = slots
     this.peers = peers
@@ -172,7 +176,8 @@ export class Repairs {
     const donors = [...this.peers.donors(log, repair.failures)]
     if (this.remote !== null) donors.push(bucketDonor(this.remote, replica))
     if (copies !== null) donors.push(pointDonor(copies, replica))
-    repair.integrity.repair(damage, donors, (failure) => {
+    const erasing = donors.map((donor) => this.erasures.erasing(donor, log))
+    repair.integrity.repair(damage, erasing, (failure) => {
       if (failure !== null) return done(failure)
       const { offset, below, reason } = damage
       counters.repairedSegments++

@@ -1,6 +1,6 @@
 import type { IoError } from '@millrace/base'
 import { DIGEST_RANGES, digestWidth } from '@millrace/protocol'
-import { baseOffset, crc32c, isGap } from '@millrace/records'
+import { baseOffset, crc32c, isGap, lastOffsetDelta, recordCount } from '@millrace/records'
 import type { Damage, LogIntegrity, PartitionLog, Scrubbed, ScrubOptions } from '@millrace/storage'
 import type { BrokerEnv } from '../env.ts'
 import type { BrokerReplica } from '../replicas/replica.ts'
@@ -32,6 +32,8 @@ export interface VerificationDeps {
 export class Verification {
   readonly log: PartitionLog
   polledUs = 0
+  /** The broker's metadata index when a client first asked for the result. */
+  metadataIndex: number | null = null
   isDone = false
   checkedBytes = 0
   rebuiltIndexes = 0
@@ -146,7 +148,10 @@ export class Verification {
       // Gaps are left out, because replicas may split them at different offsets.
       if (digests === null || offset < this.digestedEnd || offset >= range.below || isGap(bytes, at)) return
       const index = Math.floor((offset - range.from) / digestWidth(range))
-      digests[index] = (digests[index] as number) + crc32c(bytes, at, at + IDENTITY_BYTES)
+      // Releases may compress the rest of an erased batch differently, so only its number of records is compared.
+      const isThinned = recordCount(bytes, at) <= lastOffsetDelta(bytes, at)
+      const identity = isThinned ? offset + recordCount(bytes, at) : crc32c(bytes, at, at + IDENTITY_BYTES)
+      digests[index] = (digests[index] as number) + identity
       this.digestedEnd = offset + 1
     },
   }

@@ -1,6 +1,7 @@
 import { ErrorCode, type World, assert } from '@millrace/base'
 import { lastOffsetDelta, leaderEpoch, nextOffset, recordCount } from '@millrace/records'
 import type { AppendMessage, TypeOf } from '@millrace/rpc'
+import type { PartitionLog } from '@millrace/storage'
 import type { BrokerCounters } from '../metrics.ts'
 import type { PartitionLogger } from '../partition-logger.ts'
 import type { PendingReplicas } from '../turn.ts'
@@ -9,6 +10,8 @@ import { checkReplicatedBatches } from './batch-check.ts'
 import type { GuardedLog } from './guarded-log.ts'
 import { logProducers } from './replica-producers.ts'
 import type { WritableReplica } from './replica-state.ts'
+import type { KnownErasures } from '../erasure/known-erasures.ts'
+import type { FoundLog } from '../directories/log-directory.ts'
 
 type Append = TypeOf<typeof AppendMessage>
 
@@ -17,6 +20,8 @@ export interface FollowerAppendsDeps {
   readonly counters: BrokerCounters
   readonly partitionLogger: PartitionLogger
   readonly pending: PendingReplicas
+  readonly erasures: KnownErasures
+  readonly diskErasure: { forget(log: PartitionLog): void; mayServe(found: FoundLog): boolean }
 }
 
 /** A session in which this replica follows a leader. */
@@ -25,6 +30,8 @@ export interface FollowedSession {
   readonly leader: number
   readonly session: number
   readonly leaderEpoch: number
+  /** This broker's metadata index when the session began. */
+  readonly metadataIndex: number
 }
 
 /** Consecutive batches from one session, checked but not written yet. */
@@ -170,12 +177,12 @@ export class FollowerAppends {
     this.staged = null
     if (all === null || replica.outOfService !== ErrorCode.NONE) return
     const [staged, rest] = split(all, count)
-    const { baseOffset, lastEpoch, highWatermark, logStart, batches, bytes } = staged
+    const { baseOffset, lastEpoch, highWatermark, logStart, bytes } = staged
     const { leader, session } = staged.from
     if (this.mayWrite(staged)) {
       // A failed append needs no further handling. If the disk is full, the state machine has already stopped following
       // the leader.
-      if (!this.log.tryAppend(batches, deps.world.clock.wallMs())) return
+      if (!this.log.tryAppend(this.withoutErased(staged), deps.world.clock.wallMs())) return
       assert(replica.log.endOffset === staged.endOffset, 'the log does not end with the replicated batches')
       if (!replica.settings.hasFollowerFetching) replica.log.evictOldPages()
       deps.counters.followerAppends++
@@ -185,6 +192,18 @@ export class FollowerAppends {
     const { endOffset } = replica.log
     const message = { kind: 'append', session, baseOffset, endOffset, lastEpoch, highWatermark, logStart } as const
     replica.step({ kind: 'fromLeader', from: leader, message })
+  }
+
+  /** The leader may have read the batches before it erased its log, unless that was before the session began. */
+  private withoutErased({ from, batches }: StagedAppend): readonly Uint8Array[] {
+    const { log } = this.replica
+    const erasures = this.deps.erasures.topics.get(log.topicId)
+    if (erasures === undefined || from.metadataIndex >= erasures.logsCleanIndex) return batches
+    return batches.map((batch) => {
+      const erased = erasures.eraser.tryErase(log.partition, batch)
+      if (erased === null) this.deps.diskErasure.forget(log)
+      return erased ?? batch
+    })
   }
 
   private mayWrite({ from: { leader, session }, baseOffset, lastEpoch }: StagedAppend): boolean {

@@ -4,6 +4,7 @@ import type { LogDirectories } from '../directories/log-directories.ts'
 import type { LogDirectory } from '../directories/log-directory.ts'
 import { assignedDirectory, isReliedOn } from './partition-state.ts'
 import type { Quarantine, ReplicaSlot } from './replica-slots.ts'
+import type { PartitionLogger } from '../partition-logger.ts'
 
 // These reasons are sent to the controller and appear in its log.
 export const LOG_MISSING = 'its log directory does not contain it'
@@ -64,4 +65,15 @@ export class ReplicaReports {
   done({ topicId, partition }: PartitionImage): void {
     this.quarantines.done(topicId, partition)
   }
+}
+
+export function logQuarantine(
+  logger: PartitionLogger,
+  { found, image }: ReplicaSlot,
+  { reason, blank }: Quarantine,
+): void {
+  const { topic, partition, leaderEpoch: epoch, replicas } = image
+  const until = found === null && replicas.length === 1 ? 'after an unclean election' : 'once another replica leads'
+  const event = `replica quarantined: ${reason}; it is replaced ${until}`
+  logger.error({ topic, partition, epoch, blank }, event, 'replica quarantined')
 }

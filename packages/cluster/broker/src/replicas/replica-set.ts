@@ -10,7 +10,7 @@ import type { BrokerEnv } from '../env.ts'
 import { affectedReplicas } from './affected-replicas.ts'
 import { assignedDirectory, hasAcceptedLoss, isReliedOn, isStaleCopy } from './partition-state.ts'
 import { ReplicaFactory } from './replica-factory.ts'
-import { LOG_MISSING, NOT_IN_BACKUP, REPAIRED, ReplicaReports } from './replica-reports.ts'
+import { LOG_MISSING, logQuarantine, NOT_IN_BACKUP, REPAIRED, ReplicaReports } from './replica-reports.ts'
 import type { Quarantine, ReplicaSlot, ReplicaSlots } from './replica-slots.ts'
 import type { BrokerReplica, ReplicaOwner, ReplicaDeps } from './replica.ts'
 import { TierAlignment } from './tier-alignment.ts'
@@ -321,6 +321,8 @@ export class ReplicaSet implements ReplicaOwner {
     // A replica's state machine needs a valid broker epoch. If we have none, `imageChanged` starts the replica after
     // the next registration.
     if (!this.replicaDeps.membership.applied) return
+    // `resumeTopic` starts the replica once its log is erased.
+    if (!this.replicaDeps.diskErasure.mayServe(found)) return
     if (!this.alignment.align(slot, found.log)) return this.replace(slot)
     const replica = this.factory.create(image, found, this)
     this.slots.setReplica(slot, replica)
@@ -328,6 +330,16 @@ export class ReplicaSet implements ReplicaOwner {
     if (found.directory.lastUnwritableReason !== null) replica.setUnwritable(true)
     this.factory.update(replica, image)
     this.reports.reportIfEmpty(slot)
+  }
+
+  /** Starts the replicas that have waited for an erasure. It may have found their logs damaged. */
+  resumeTopic(topicId: Uuid): void {
+    for (const slot of this.slots.slotsOf(topicId)) {
+      if (this.ended || slot.replica !== null || slot.phase !== 'serving' || slot.move !== null) continue
+      const reason = slot.found?.log.quarantined ?? null
+      if (reason === null) this.resumeSoon(slot)
+      else this.enterQuarantine(slot, { reason, blank: false })
+    }
   }
 
   // Moves between log directories.
@@ -392,18 +404,10 @@ export class ReplicaSet implements ReplicaOwner {
   }
 
   private enterQuarantine(slot: ReplicaSlot, quarantine: Omit<Quarantine, 'leaderEpoch'>): void {
-    const { topic, partition, leaderEpoch } = slot.image
-    const { reason, blank } = quarantine
     slot.phase = 'quarantined'
-    slot.quarantine = { ...quarantine, leaderEpoch }
+    slot.quarantine = { ...quarantine, leaderEpoch: slot.image.leaderEpoch }
     this.replicaDeps.counters.quarantines++
-    const until =
-      slot.found === null && slot.image.replicas.length === 1
-        ? 'after an unclean election'
-        : 'once another replica leads'
-    const event = `replica quarantined: ${reason}; it is replaced ${until}`
-    const fields = { topic, partition, epoch: leaderEpoch, blank }
-    this.replicaDeps.partitionLogger.error(fields, event, 'replica quarantined')
+    logQuarantine(this.replicaDeps.partitionLogger, slot, slot.quarantine)
     this.reports.quarantine(slot.image, quarantine)
     this.tryReplace(slot)
   }

@@ -252,7 +252,8 @@ export class FollowerStream {
     this.drop(replica)
     const { leaderEpoch, session, endOffset, lastEpoch, logStart, isProbe = false } = message
     const { topicId, partition } = replica
-    this.sessions.set(session, { replica, leader: this.leaderId, session, leaderEpoch })
+    const metadataIndex = this.deps.membership.image.index
+    this.sessions.set(session, { replica, leader: this.leaderId, session, leaderEpoch, metadataIndex })
     this.newest.set(replica, session)
     this.follows.set(session, { topicId, partition, leaderEpoch, session, endOffset, lastEpoch, logStart, isProbe })
   }

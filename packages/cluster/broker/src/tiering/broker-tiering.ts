@@ -9,7 +9,7 @@ import type { TieringStatus, UploadBacklog, RemoteSizes, BucketCall, BucketCallC
 import { TierProtection } from './tier-protection.ts'
 import { Uploads, type UploadsDeps } from './uploads.ts'
 
-export type TieringDeps = Omit<UploadsDeps, 'store' | 'manifests' | 'protection'> & RemoteReadsDeps
+export type TieringDeps = Omit<UploadsDeps, 'store' | 'unguardedStore' | 'manifests' | 'protection'> & RemoteReadsDeps
 
 /** Creates the tiered storage components, or returns null if `remote.log.storage.url` is not set. */
 export function createTiering(deps: TieringDeps): BrokerTiering | null {
@@ -38,7 +38,7 @@ export class BrokerTiering {
   private readonly requests = bucketCounts()
 
   constructor(deps: TieringDeps, bucket: ObjectStore) {
-    const { world, config, membership, slots, clock } = deps
+    const { world, config, membership } = deps
     const setting = 'remote.log.request.timeout.ms'
     const timeoutUs = parseInteger(brokerConfigValue(config.properties, setting)) * 1000
     this.unguardedStore = countedStore(withDeadlines(bucket, world.timers, timeoutUs, setting), this.requests)
@@ -49,7 +49,7 @@ export class BrokerTiering {
     const manifests = (this.manifests = new ManifestCache(store))
     this.reads = new RemoteReads(deps, store, manifests)
     const protection = (this.protection = new TierProtection(membership.image))
-    this.uploads = new Uploads({ world, config, membership, slots, clock, store, manifests, protection })
+    this.uploads = new Uploads({ ...deps, store, unguardedStore: this.unguardedStore, manifests, protection })
   }
 
   /** Starts tiered storage. Call it once the log directories are open. */

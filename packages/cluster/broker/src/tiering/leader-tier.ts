@@ -20,6 +20,7 @@ import type { TrustedClock } from '../clock/trusted-clock.ts'
 import type { UploadBacklog, UploadCounters } from './status.ts'
 import type { TierIo } from './tier-io.ts'
 import type { TierProtection } from './tier-protection.ts'
+import type { KnownErasures } from '../erasure/known-erasures.ts'
 
 const SUSPECT_LEADER =
   'the leader may have an outdated copy of the log; uploads continue when it has been compared with the other replicas; start their brokers, or reassign the partition'
@@ -34,6 +35,7 @@ export interface TierTaskDeps {
   readonly runner: JobRunner
   readonly inventory: Inventory
   readonly protection: TierProtection
+  readonly erasures: KnownErasures
   readonly clock: TrustedClock
   readonly counters: UploadCounters
   failed(fields: LogFields, failure: string): void
@@ -87,6 +89,14 @@ export class LeaderTier {
 
   get sweptUs(): number {
     return this.tier.sweeper.sweptUs
+  }
+
+  get eraser(): PartitionTier['eraser'] {
+    return this.tier.eraser
+  }
+
+  get erasureProblem(): string | null {
+    return this.tier.eraser.problem ?? this.publisher.failure
   }
 
   /** Starts the jobs that are due. */
@@ -150,6 +160,7 @@ function leaderPartition(replica: BrokerReplica, mode: LeaderPartition['mode'], 
     head: () => replica.tierHead ?? NO_TIER_HEAD,
     keptHeads: () => deps.protection.keptHeads(topicId, partition),
     isSuspect: () => !mayUpload(replica.image),
+    erasure: (finished) => (mode === 'off' ? null : deps.erasures.forTier(replica, finished)),
     localStart: () => log.logStart,
     segments: () => log.inspection.segments,
     stableEnd: () => Math.min(machine.highWatermark, producers.firstUndecidedOffset(machine.highWatermark)),

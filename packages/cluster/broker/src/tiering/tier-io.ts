@@ -11,7 +11,21 @@ import {
   type World,
 } from '@millrace/base'
 import { brokerConfigValue, parseInteger } from '@millrace/settings'
-import { encodeManifest, encodePage, type ManifestCache, objectKey, type TierRequest } from '@millrace/tiering'
+import {
+  encodeManifest,
+  encodePage,
+  type ManifestCache,
+  objectKey,
+  type TierRequest,
+  Bucket,
+  isHeld,
+  parseObjectKey,
+  parseObjectName,
+  partitionPrefix,
+  SegmentRewrite,
+  type TieredPartition,
+} from '@millrace/tiering'
+import { readHolds } from '@millrace/metadata'
 import type { Membership } from '../controller-link/membership.ts'
 import type { BrokerReplica } from '../replicas/replica.ts'
 import { brokerProperties } from '../replicas/topic-settings.ts'
@@ -26,6 +40,8 @@ export interface TierIoDeps {
   readonly config: BrokerConfig
   readonly membership: Membership
   readonly store: ObjectStore
+  /** The store without the ownership check. It also lists the objects that a restore has put a hold on. */
+  readonly unguardedStore: ObjectStore
   readonly manifests: ManifestCache
 }
 
@@ -65,6 +81,16 @@ export class TierIo {
         const timeoutUs = this.setting('remote.log.request.timeout.ms') * 1000
         return new SegmentUpload({ world, store, timeoutUs, throttle: this.throttle }, replica, request).start(done)
       }
+      case 'eraseSegment': {
+        const bucket = new Bucket(store, world)
+        const throttle = (bytes: number): Promise<void> =>
+          bucket.call((ended) => this.throttle(bytes, () => ended(null)))
+        return asCall(bucket, new SegmentRewrite(bucket, request, throttle).run(), done)
+      }
+      case 'checkHeld': {
+        const bucket = new Bucket(this.deps.unguardedStore, world)
+        return asCall(bucket, this.checkHeld(bucket, request.partition), done)
+      }
       case 'list':
         return store.list(request.query, done)
       case 'remove':
@@ -76,6 +102,17 @@ export class TierIo {
       case 'purged':
         return membership.tiers.purged(request.topicId, (code) => done(controllerError(code), undefined))
     }
+  }
+
+  private async checkHeld(bucket: Bucket, partition: TieredPartition): Promise<void> {
+    const { image } = this.deps.membership
+    if (readHolds(image, partition.topicId, partition.partition).length === 0) return
+    const { objects } = await bucket.list({ prefix: partitionPrefix(partition) })
+    const held = objects.find(
+      ({ key }) => isHeld(image, key) && parseObjectName(parseObjectKey(key)?.name ?? '')?.kind === 'segment',
+    )
+    if (held !== undefined)
+      throw new IoError('EOTHER', held.key, 'a restore has left this segment out of the log, but kept it; delete it')
   }
 
   private put(
@@ -109,6 +146,18 @@ export class TierIo {
     this.isAdmitting = this.throttled.size > 0
     if (this.isAdmitting) this.deps.world.timers.after(this.tokens.waitUs(MAX_WAIT_US), () => this.admit())
   }
+}
+
+/** Passes on the outcome of work that ends when its bucket is closed. */
+function asCall(bucket: Bucket, work: Promise<unknown>, done: ObjectDone<unknown>): ObjectCall {
+  void work.then(
+    (result) => done(null, result),
+    (error: unknown) => {
+      if (!(error instanceof IoError)) throw error
+      done(error, undefined)
+    },
+  )
+  return { cancel: () => bucket.close() }
 }
 
 function controllerError(code: ErrorCode): IoError | null {

@@ -1,5 +1,7 @@
 import { ErrorCode, LIMITS, type LogFields, RateLimitedLog, type Timer, type Uuid } from '@millrace/base'
 import { JobRunner, Inventory, type RunningJob } from '@millrace/tiering'
+import { erasureProgress, uncleanTiers } from '@millrace/metadata'
+import type { UpdateErasuresRequest } from '@millrace/protocol'
 import type { BrokerReplica } from '../replicas/replica.ts'
 import type { ReplicaSlots } from '../replicas/replica-slots.ts'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
@@ -8,6 +10,7 @@ import { LeaderTier, NO_BACKLOG, tierMode, type TierTaskDeps } from './leader-ti
 import type { TopicUploadStatus, UploadBacklog, UploadStatus } from './status.ts'
 import { TierIo, type TierIoDeps } from './tier-io.ts'
 import type { TierProtection } from './tier-protection.ts'
+import type { KnownErasures } from '../erasure/known-erasures.ts'
 
 const MAX_BACKOFF_US = 10_000_000
 /** An upload backlog is logged once it is this old, and at most once per this interval. */
@@ -17,6 +20,7 @@ export interface UploadsDeps extends TierIoDeps {
   readonly slots: ReplicaSlots
   readonly protection: TierProtection
   readonly clock: TrustedClock
+  readonly erasures: KnownErasures
 }
 
 /**
@@ -51,6 +55,7 @@ export class Uploads {
       runner: new JobRunner(world, Math.min(this.intervalUs, MAX_BACKOFF_US)),
       inventory: new Inventory(world.clock, () => [...this.tiers.values()].filter((tier) => tier !== null).length),
       protection: deps.protection,
+      erasures: deps.erasures,
       clock,
       counters: { uploadedBytes: 0, uploadedSegments: 0, failures: 0, lastError: null, sweeps: 0, sweptObjects: 0 },
       failed: (fields, failure) => this.failed(fields, failure),
@@ -108,9 +113,8 @@ export class Uploads {
     return this.taskDeps.io.throttle(bytes, proceed)
   }
 
-  backlog({ topicId, partition }: { readonly topicId: Uuid; readonly partition: number }): UploadBacklog {
-    const replica = this.deps.slots.local(topicId, partition)
-    return (replica === null ? null : this.tiers.get(replica))?.backlog() ?? NO_BACKLOG
+  backlog(id: { readonly topicId: Uuid; readonly partition: number }): UploadBacklog {
+    return this.tierOf(id)?.backlog() ?? NO_BACKLOG
   }
 
   status(): UploadStatus {
@@ -134,8 +138,35 @@ export class Uploads {
     }
   }
 
-  private checkAll(): void {
+  /** The remote tiers that this broker has erased, as far as the metadata does not know them yet. */
+  erasedTiers(): UpdateErasuresRequest['tiers'] {
+    const { erasures, membership } = this.deps
+    return erasures.unfinished
+      .filter(({ stage }) => stage === 'tiers')
+      .flatMap((erasure) => {
+        const { id, topicId } = erasure
+        return uncleanTiers(membership.image, erasure, erasureProgress(membership.image, id)).flatMap((partition) => {
+          const tier = this.tierOf({ topicId, partition })
+          return tier?.eraser.finished.has(id) === true ? [{ id, partition, leaderEpoch: tier.led.leaderEpoch }] : []
+        })
+      })
+  }
+
+  /** Returns why the erasure of a topic's remote tier is stuck on this broker, or null. */
+  erasureProblem(topicId: Uuid): string | null {
+    if (this.deps.erasures.topics.get(topicId)?.hasUncleanTier !== true) return null
+    const tiers = Array.from(this.deps.slots.slotsOf(topicId), ({ image }) => this.tierOf(image))
+    return tiers.map((tier) => tier?.erasureProblem ?? null).find((problem) => problem !== null) ?? null
+  }
+
+  checkAll(): void {
+    if (this.intervalTimer === null) return
     for (const replica of this.tiers.keys()) this.checkSoon(replica)
+  }
+
+  private tierOf({ topicId, partition }: { readonly topicId: Uuid; readonly partition: number }): LeaderTier | null {
+    const replica = this.deps.slots.local(topicId, partition)
+    return replica && (this.tiers.get(replica) ?? null)
   }
 
   private checkSoon(replica: BrokerReplica): void {

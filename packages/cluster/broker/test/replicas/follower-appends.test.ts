@@ -6,7 +6,7 @@ import type { WritableReplica } from '../../src/replicas/replica-state.ts'
 import type { GuardedLog } from '../../src/replicas/guarded-log.ts'
 import { batchOf } from '../cluster.ts'
 
-const SESSION = { leader: 2, session: 77, leaderEpoch: 5 }
+const SESSION = { leader: 2, session: 77, leaderEpoch: 5, metadataIndex: 0 }
 
 /** Returns a batch of two records that starts at `offset`. */
 function at(offset: number, epoch: number): Uint8Array {
@@ -34,7 +34,12 @@ function follower(settings = { hasFollowerFetching: false }) {
   }
   const counters = { followerAppends: 0, followerBytes: 0 }
   let pending = 0
-  const deps = { counters, world: { clock: { wallMs: () => 0 } }, pending: { addWriter: () => pending++ } }
+  const deps = {
+    erasures: { topics: new Map() },
+    counters,
+    world: { clock: { wallMs: () => 0 } },
+    pending: { addWriter: () => pending++ },
+  }
   const guardedLog = {
     appendsBlocked: false,
     adoptCompaction: () => {},

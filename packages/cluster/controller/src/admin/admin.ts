@@ -1,5 +1,11 @@
 import { BrokenInvariant, ErrorCode, LIMITS } from '@millrace/base'
-import { AlterDemotionApi, apiByKey, DescribeBrokerHealthApi, RestoreMetadataApi } from '@millrace/protocol'
+import {
+  AlterDemotionApi,
+  apiByKey,
+  DescribeBrokerHealthApi,
+  RestoreMetadataApi,
+  UpdateErasuresApi,
+} from '@millrace/protocol'
 import type { Api } from '@millrace/protocol'
 import { decode, DecodeError, EncodeError, encodeToBytes } from '@millrace/codec'
 import { DecisionTooLarge, NOT_APPLIED } from '../proposals.ts'
@@ -16,6 +22,7 @@ import { alterUserScramCredentials } from './scram-credentials.ts'
 import { createPartitions, createTopics, deleteTopics } from './topics.ts'
 import { addRaftVoter, removeRaftVoter } from './voters.ts'
 import { alterDemotion, describeBrokerHealth } from './demotions.ts'
+import { updateErasures } from './erasures.ts'
 
 /** A client's request that a broker forwarded: the body without the header. */
 export interface Forwarded {
@@ -60,6 +67,7 @@ const HANDLERS: ReadonlyMap<number, AdminHandler<never, unknown>> = new Map<numb
   [RestoreMetadataApi.key, restoreMetadata],
   [DescribeBrokerHealthApi.key, describeBrokerHealth],
   [AlterDemotionApi.key, alterDemotion],
+  [UpdateErasuresApi.key, updateErasures],
 ])
 
 /**

@@ -25,6 +25,7 @@ import {
   UnregisterBrokerApi,
   UpdateFeaturesApi,
   WriteTxnMarkersApi,
+  EraseRecordsApi,
 } from '@millrace/protocol'
 import { Operation, ResourceType } from '@millrace/security'
 
@@ -46,6 +47,7 @@ const SUBJECTS: ReadonlyMap<number, Subjects> = new Map([
   ]),
   entryFor(CreatePartitionsApi, ({ topics }) => topics.map(({ name, count }) => `${name} (${count} partitions)`)),
   entryFor(DeleteRecordsApi, ({ topics }) => topics.map(({ name }) => name)),
+  entryFor(EraseRecordsApi, ({ topic, id, validateOnly }) => (validateOnly ? [] : [`${topic} (erasure ${id})`])),
   entryFor(DeleteGroupsApi, ({ groupsNames }) => groupsNames),
   entryFor(PruneStateApi, ({ kind, pattern, dryRun, cursor }) => (dryRun || cursor > 0 ? [] : [`${kind} ${pattern}`])),
   entryFor(OffsetDeleteApi, ({ groupId }) => [groupId]),

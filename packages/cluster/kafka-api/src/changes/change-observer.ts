@@ -26,6 +26,7 @@ import {
   UnregisterBrokerApi,
   UpdateFeaturesApi,
   WriteTxnMarkersApi,
+  EraseRecordsApi,
 } from '@millrace/protocol'
 import { ANONYMOUS } from '@millrace/security'
 import type { Exchange } from '../connections/exchange.ts'
@@ -54,6 +55,7 @@ import {
   directoryChanges,
   electionChanges,
   reassignmentChanges,
+  erasureChanges,
 } from './topic-changes.ts'
 import { type Change, type ChangeRecord, type Describe, NO_CHANGES } from './types.ts'
 
@@ -72,6 +74,7 @@ const DESCRIBED: ReadonlyMap<number, Describe<never, never>> = new Map([
   entryFor(AlterPartitionReassignmentsApi, reassignmentChanges),
   entryFor(ElectLeadersApi, electionChanges),
   entryFor(DeleteRecordsApi, deleteRecordsChanges),
+  entryFor(EraseRecordsApi, erasureChanges),
   entryFor(AlterReplicaLogDirsApi, directoryChanges),
   entryFor(AlterConfigsApi, configChanges),
   entryFor(IncrementalAlterConfigsApi, configChanges),

@@ -17,6 +17,7 @@ import type {
   ElectLeadersRequest,
   ElectLeadersResponse,
   RestoreOperation,
+  EraseRecordsRequest,
 } from '@millrace/protocol'
 import { type Change, type Describe, diffSettings, type PartitionChange } from './types.ts'
 
@@ -212,6 +213,17 @@ export const directoryChanges: Describe<AlterReplicaLogDirsRequest, AlterReplica
       })
       return moved.length === 0 ? [] : [topicChange(broker, name, { action: 'move', partitions: moved })]
     })
+
+/** Names the erasure by its ID, because nothing may keep its keys. */
+export const erasureChanges: Describe<Pick<EraseRecordsRequest, 'id'>, unknown> = ({ id }, { image }) => {
+  const wasKnown = image.table('erasure').has(id)
+  return () => {
+    const erasure = image.table('erasure').get(id)
+    if (wasKnown || erasure === undefined) return []
+    const settings = [{ name: 'erasure', from: null, to: id }]
+    return [{ type: 'topic', name: erasure.topic, id: erasure.topicId, action: 'erase', settings }]
+  }
+}
 
 function topicChange(
   { image }: BrokerContext,

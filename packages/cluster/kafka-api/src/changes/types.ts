@@ -45,6 +45,7 @@ export interface Change {
     | 'elect'
     | 'move'
     | 'delete-records'
+    | 'erase'
     | 'reset-offsets'
     | 'delete-offsets'
     | 'commit'

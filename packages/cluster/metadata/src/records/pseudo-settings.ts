@@ -22,7 +22,10 @@ function field<K extends string, V>(prefix: string, name: K, parse: (text: strin
 }
 
 /** The tables that were stored as settings. */
-type OldTable = Exclude<TableName, 'topicDeletion' | 'undeletedTopic' | 'recoverableTopic' | 'controllerTerm'>
+type OldTable = Exclude<
+  TableName,
+  'topicDeletion' | 'undeletedTopic' | 'recoverableTopic' | 'controllerTerm' | 'erasure' | 'erasureProgress'
+>
 
 const FORMS: { readonly [N in OldTable]: SettingForm<TableRows[N]> } = {
   backupDefault: field('founding:backups', 'coversAllTopics', (text) => text === 'true'),

@@ -61,6 +61,27 @@ export const TABLE_RECORDS = [
   table(45, 'recoverableTopic', { deletedMs: float64 }),
   // The key is a random ID. `index` is that of an entry at the start of the term.
   table(42, 'controllerTerm', { term: int64, index: int64 }),
+  // The key is the ID of the erasure. `ErasureRule` in the storage package explains the fields. Since level 12.
+  table(49, 'erasure', {
+    topicId: uuid,
+    topic: string,
+    requestedMs: float64,
+    secret: uuid,
+    hashes: array(struct({ prefixLength: int32, values: array(uuid) })),
+    keyHeader: nullableString,
+    headers: array(struct({ key: string, value: string })),
+    keepsTombstones: bool,
+    ends: array(struct({ epoch: int32, endOffset: int64 })),
+  }),
+  // The key is the ID of the erasure. `brokers` and the partitions in `tiers` are clean, and so is the restore point
+  // `point`. `finishedMs` is -1 until the stage `done`. Since level 12.
+  table(50, 'erasureProgress', {
+    stage: string,
+    brokers: array(struct({ id: int32, epoch: int64 })),
+    tiers: array(int32),
+    point: nullableString,
+    finishedMs: float64,
+  }),
 ] as const
 
 type TableSchema = (typeof TABLE_RECORDS)[number]

@@ -22,6 +22,7 @@ import { rememberRestore } from './recoverable-topics.ts'
 import { claimRecords } from './tier-location.ts'
 import { checkName, newPartitions } from '../topics/topics.ts'
 import { deletionStep, incarnationRecords, openingRecords } from './undelete.ts'
+import { reopenedErasures } from '../topics/erasures.ts'
 
 const CLUSTER_WIDE = { kind: 'broker', name: '' } as const
 /**
@@ -113,8 +114,14 @@ function stepRecords(
   if (step === 'open') return openingRecords(context, topics)
   if (step === 'topic' || step === 'undelete') {
     for (const { name } of missing) checkName(context, name, new Map())
-    const incarnations = step === 'undelete' ? incarnationRecords(context, missing) : []
-    return [...staleSourceRecords(state), ...records, ...incarnations, ...creationRecords(context, missing)]
+    const undeleted = step === 'undelete' ? missing : []
+    return [
+      ...staleSourceRecords(state),
+      ...records,
+      ...incarnationRecords(context, undeleted),
+      ...undeleted.flatMap(({ topicId }) => reopenedErasures(state, topicId)),
+      ...creationRecords(context, missing),
+    ]
   }
   if (step === 'begin') {
     const blocker = restoreBlocker(state)

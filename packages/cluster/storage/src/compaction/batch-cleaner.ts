@@ -1,18 +1,13 @@
 import {
-  assembleBatch,
   baseOffset,
   baseTimestamp,
-  codec,
-  compress,
   hasDeleteHorizon,
   InvalidBatch,
   isControl,
   isGap,
   lastOffset,
-  lastOffsetDelta,
   maxTimestamp,
   producerId,
-  readBatchOptions,
   recordCount,
   RecordFilter,
   RecordReader,
@@ -22,6 +17,7 @@ import type { BatchVisitor, BatchWork } from '../segment/record-reader.ts'
 import type { TombstoneClock } from '../types.ts'
 import type { OffsetMap } from './offset-map.ts'
 import type { CompactedTransactions } from './transactions.ts'
+import { filteredBatch, withoutRecords } from './filtered-batch.ts'
 
 /**
  * The latest delete horizon that can be stored. The value must fit into the batch header, and clients that use doubles
@@ -282,28 +278,8 @@ export class RecordCleaner {
     if (filter.count === 0) return null
     const horizon = this.tombstones > 0 ? this.horizon : null
     if (horizon === null && filter.count === recordCount(batch, 0)) return batch
-    const encoded = filter.encode(horizon ?? undefined)
-    const options = readBatchOptions(batch)
-    const section = compress(codec(batch, 0) ?? 'none', encoded.section)
-    return assembleBatch(encoded, section, horizon === null ? options : { ...options, deleteHorizon: true })
+    return filteredBatch(batch, filter, horizon)
   }
-}
-
-/**
- * Returns a header-only copy of a batch. Its base timestamp is set to that of the newest record, so that crash recovery
- * knows the producer's age. Its max timestamp is cleared, so that timestamp searches do not look for the removed
- * records.
- */
-function withoutRecords(batch: Uint8Array): Uint8Array {
-  const nothing = new Uint8Array(0)
-  const encoded = {
-    section: nothing,
-    recordCount: 0,
-    lastOffsetDelta: lastOffsetDelta(batch, 0),
-    baseTimestamp: maxTimestamp(batch, 0),
-    maxTimestamp: -1,
-  }
-  return assembleBatch(encoded, nothing, { ...readBatchOptions(batch), deleteHorizon: false })
 }
 
 /** Returns the result of `run`, or null if `run` throws `InvalidBatch`. The caller then keeps the batch unchanged. */

@@ -53,6 +53,7 @@ import { SettledLogs } from './settled-logs.ts'
 import { SegmentedLogIntegrity } from '../integrity/log-integrity.ts'
 import type { LogIntegrity } from '../integrity/types.ts'
 import { StrayCopies } from '../integrity/stray-copies.ts'
+import { DirectoryErasure } from '../erasure/directory-erasure.ts'
 
 /**
  * How long startup waits for file descriptors or memory before it fails. This keeps a node whose limits are too low
@@ -105,6 +106,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   readonly dirs: PartitionDirs
   readonly compactor: Compactor
   readonly strays: StrayCopies
+  readonly erasure: DirectoryErasure
 
   constructor(base: World, options: LogDirectoryOptions) {
     const { path, flushMode, backgroundFlushMs, stallTimeoutMs: timeoutMs = Infinity } = options
@@ -116,8 +118,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     this.io = new IoScheduler(base, this.watchdog)
     this.disks = diskViews(base.disk, this.io, { flushMode, failed: (error) => this.fail(error) })
     this.disk = this.disks.general
-    const world = Object.create(base, { disk: { value: this.disk } }) as World
-    this.world = world
+    const world = (this.world = Object.create(base, { disk: { value: this.disk } }) as World)
     this.background = new BackgroundWork(world)
     this.options = options
     this.path = options.path
@@ -137,6 +138,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     this.dirs = new PartitionDirs(this)
     this.strays = new StrayCopies(this, path)
     this.compactor = new Compactor(this, () => this.dirs.logs())
+    this.erasure = new DirectoryErasure(this)
     this.scheduler = new SyncScheduler({
       timers: world.timers,
       failed: (error) => this.fail(error),

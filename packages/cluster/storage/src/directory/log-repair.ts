@@ -39,6 +39,7 @@ import { readFirstHeader } from './log-recovery.ts'
 import { type LostOffsets, RepairNotes } from './repair-notes.ts'
 import { type RepairedFile, RepairWriter } from './repair-writer.ts'
 import { findRuns, MAX_OFFSETS, type BatchRun, type SalvageRequest } from './segment-salvage.ts'
+import { forgetApplied } from '../erasure/checkpoint.ts'
 
 export interface RepairRequest {
   readonly disk: Disk
@@ -161,8 +162,12 @@ class Repair {
           copies,
         })
       }
-      if (this.request.dryRun) end(null)
-      else this.replaceFiles(end)
+      const { disk, dir, named, dryRun } = this.request
+      // The bucket may have supplied records that are erased by now.
+      const forget: Step = (ended) =>
+        fromBucket.length === 0 ? ended(null) : forgetApplied(disk, parentPath(dir), named?.topic, ended)
+      if (dryRun) end(null)
+      else inOrder([forget, (ended) => this.replaceFiles(ended)], end)
     })
   }
 

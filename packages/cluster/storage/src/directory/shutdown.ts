@@ -7,6 +7,7 @@ import type { Compactor } from '../compaction/compactor.ts'
 import { encodeCleanShutdown } from './checkpoint-text.ts'
 import type { DirectoryCheckpoints } from './checkpoints.ts'
 import type { PartitionDirs } from './partition-dirs.ts'
+import type { DirectoryErasure } from '../erasure/directory-erasure.ts'
 
 /**
  * How many writes may fail from a resource shortage before `close` gives up. Giving up is safe, because startup does
@@ -21,6 +22,7 @@ export interface ShutdownDeps extends LogDeps {
   readonly path: string
   readonly dirs: PartitionDirs
   readonly compactor: Compactor
+  readonly erasure: DirectoryErasure
   readonly checkpoints: DirectoryCheckpoints
   /** Whether any truncation has yet to be journaled or applied to the files. */
   readonly isTruncating: boolean
@@ -33,6 +35,7 @@ export function closeCleanly(directory: ShutdownDeps, done: Done<void>): void {
   // On a full disk, free the reserved space so that the shutdown can write its files.
   if (directory.space.full) directory.space.release()
   const steps = [
+    (ended: Done<void>) => directory.erasure.end(() => ended(null)),
     (ended: Done<void>) => directory.compactor.end(() => ended(null)),
     (ended: Done<void>) => drain(directory, ended),
     (ended: Done<void>) => stopLogs(directory, ended),

@@ -19,6 +19,8 @@ export const LOG_STARTS = 'log-start-offset-checkpoint'
 export const CLEANED_ENDS = 'cleaner-offset-checkpoint'
 /** The size of each log at a clean shutdown, so that startup can detect later modifications. Kafka has no such file. */
 export const LOG_SIZES = 'log-size-checkpoint'
+/** The erasures that are applied to a log directory. Kafka has no such file. */
+export const ERASURES = 'erasure-checkpoint'
 export const CLEAN_SHUTDOWN = '.kafka_cleanshutdown'
 /** The logs that crash recovery can skip. Kafka has no such file. */
 export const SETTLED_LOGS = 'settled-logs'
@@ -73,6 +75,7 @@ const KNOWN_ENTRIES: ReadonlySet<string> = new Set([
   LOG_STARTS,
   CLEANED_ENDS,
   LOG_SIZES,
+  ERASURES,
   CLEAN_SHUTDOWN,
   SETTLED_LOGS,
   JOURNAL_ID,

@@ -91,7 +91,13 @@ export class FileRemover {
 
   /** Removes everything at once, because the disk is full. */
   removeNow(): void {
-    for (const timer of this.waiting.keys()) {
+    this.skipDelay(() => true)
+  }
+
+  /** Makes the wanted paths due now, with all others that were queued together with them. */
+  skipDelay(isWanted: (path: string) => boolean): void {
+    for (const [timer, paths] of this.waiting) {
+      if (paths.length > 0 && !paths.some(isWanted)) continue
       timer.cancel()
       this.removeAll(timer)
     }

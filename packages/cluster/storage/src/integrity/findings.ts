@@ -14,6 +14,8 @@ export interface Finding extends Damage, BatchStart {
 
 /** The segments of one log that a reader suspects, or in which a scan has found damage. */
 export class Findings {
+  /** Whether a repair is running. It outlasts its finding, which goes with the replaced segment. */
+  isRepairing = false
   readonly #segments = new Map<Segment, Finding | null>()
 
   /** The suspect and damaged segments that are still in the log, in offset order. */

@@ -109,7 +109,9 @@ export class SegmentedLogIntegrity implements LogIntegrity {
     if (segment === undefined) return done({ kind: 'busy', reason: 'the segment has changed' })
     const finding = log.findings.of(segment) as Finding
     const resumeCompaction = compactor.pause(log)
+    log.findings.isRepairing = true
     new SegmentRepair(log, segment, donors, (failure) => {
+      log.findings.isRepairing = false
       finding.missing = failure?.missing ?? finding.missing
       resumeCompaction()
       if (hasMaxLag(log)) remover.eraseSoon()

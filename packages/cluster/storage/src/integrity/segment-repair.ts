@@ -12,7 +12,7 @@ import { changedError, findBatchAfter, type ScanEnd, type ScanRequest, scanSegme
 import { compactionState, mixedState, spliceProblem } from './splice.ts'
 import type { CompactionState, Damage, Donor, RepairFailure } from './types.ts'
 
-const BUSY: RepairFailure = { kind: 'busy', reason: 'the log is being truncated, compacted or backed up' }
+const BUSY: RepairFailure = { kind: 'busy', reason: 'the log is being truncated, rewritten or backed up' }
 
 /**
  * Writes a new segment from the intact batches of a damaged one, and from other replicas' batches for the rest. The new
@@ -73,8 +73,8 @@ export class SegmentRepair {
   /** Seals and syncs the segment, and takes its records out of the journal, whose replay expects the old bytes. */
   #prepare(): void {
     const [log, segment] = [this.#log, this.#segment]
-    const { journal, disks, compactor } = log.deps
-    if (this.#isTruncating || compactor.isCompacting(log)) return this.#done(BUSY)
+    const { journal, disks, compactor, erasure } = log.deps
+    if (this.#isTruncating || compactor.isCompacting(log) || erasure.isRewriting(log)) return this.#done(BUSY)
     const steps: readonly Step[] = [
       (ended) => ended(this.#checkSpace(segment.size)),
       (ended) => ended(this.#seal()),

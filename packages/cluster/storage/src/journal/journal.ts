@@ -11,7 +11,7 @@ import {
 } from '@millrace/base'
 import { nextOffset } from '@millrace/records'
 import type { DiskSpace } from '../disk/disk-space.ts'
-import { inOrder } from '../disk/flow.ts'
+import { inOrder, type Step } from '../disk/flow.ts'
 import type { IoScheduler } from '../disk/io-scheduler.ts'
 import type { Chunk, TailCache } from '../segment/tail-cache.ts'
 import { JournalBacklog, retainedBy } from './backlog.ts'
@@ -247,17 +247,21 @@ export class Journal {
     this.eraseSoon()
   }
 
+  private erase(): void {
+    this.eraseTimer = null
+    this.eraseNow((error) => error !== null && this.eraseSoon())
+  }
+
   /**
    * Replaces all journal files. A no-op write starts a new file, and a checkpoint then makes the old files obsolete. A
    * second no-op write records that checkpoint, so that the old files can be removed.
    */
-  private erase(): void {
-    this.eraseTimer = null
-    if (this.options.space.full) return this.eraseSoon()
+  eraseNow(done: Done<void>): void {
+    const { space, path } = this.options
+    if (space.full) return done(new IoError('ENOSPC', path, 'the disk has no room for a new journal file'))
     this.files.retire()
-    inOrder([this.addNoOp, (done) => this.checkpoints.next(done), this.addNoOp], (error) => {
-      if (error !== null) this.eraseSoon()
-    })
+    const noOp: Step = (ended) => (this.ended ? ended(this.endedError()) : this.addNoOp(ended))
+    inOrder([noOp, (ended) => this.checkpoints.next(ended), noOp], done)
   }
 
   /** Calls `done` after a checkpoint that covers all entries so far. */

@@ -17,6 +17,7 @@ import type { MaxTimestampScanner } from './max-timestamp-scanner.ts'
 /** What all logs of one directory share. */
 export interface LogDeps {
   readonly compactor: { pause(log: object): () => void; isCompacting(log: object): boolean }
+  readonly erasure: { isRewriting(log: object): boolean }
   readonly closing: boolean
   readonly world: World
   readonly io: IoScheduler

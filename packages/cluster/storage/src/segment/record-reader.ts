@@ -47,6 +47,8 @@ export interface ReadRequest {
   readonly disk?: Disk
   readonly throttler: Throttler
   readonly path: string
+  /** The file positions of the first batch, which defaults to 0, and of the end of the last one. */
+  readonly from?: number
   readonly size: number
   readonly check: BatchCheck
   /** The offset at which the batches must end. */
@@ -94,7 +96,7 @@ class BatchReader {
   private readonly done: Done<void>
   private buffer: Uint8Array
   /** The file position of the buffer's first byte. */
-  private position = 0
+  private position: number
   private filled = 0
   private at = 0
 
@@ -102,6 +104,7 @@ class BatchReader {
     this.request = request
     this.file = file
     this.done = done
+    this.position = request.from ?? 0
     this.buffer = new Uint8Array(Math.min(LIMITS.recordChunkBytes, Math.max(request.size, BATCH_HEADER_BYTES)))
   }
 

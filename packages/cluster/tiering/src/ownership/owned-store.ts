@@ -43,7 +43,7 @@ export function ownedStore({ store, world, image }: OwnershipDeps, ownership: Bu
  * Whether a restore has put a hold on this object, which protects it from garbage collection. Holds do not apply to
  * deleted topics.
  */
-function isHeld(image: OwnershipDeps['image'], key: string): boolean {
+export function isHeld(image: OwnershipDeps['image'], key: string): boolean {
   const object = parseObjectKey(key)
   const origin = object && parseObjectName(object.name)
   if (object === null || origin === null || !image.topics.has(object.topicId)) return false

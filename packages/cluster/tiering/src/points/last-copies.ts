@@ -18,6 +18,9 @@ export interface StoredExtent {
   readonly hasGaps: boolean
 }
 
+/** Whether erasures have turned a saved batch into a gap. */
+export type IsErased = (log: Pick<SavedLog, 'topicId' | 'partition'>, batch: Uint8Array) => boolean
+
 interface FoundLosses {
   /** The summary of the cut that was planned last. */
   note: LogSummary
@@ -43,12 +46,14 @@ export class LastCopies {
   readonly revivedPacks = new Set<string>()
   private readonly bucket: Bucket
   private readonly owner: Owner
+  private readonly isErased: IsErased
   /** The last saved states, keyed by `partitionIdKey`, and the time of those that do not have their own. */
   private saved = new Map<string, SavedLog>()
   private savedMs = 0
   private readonly found = new Map<string, FoundLosses>()
 
-  constructor(bucket: Bucket, owner: Owner) {
+  constructor(bucket: Bucket, owner: Owner, isErased: IsErased = () => false) {
+    this.isErased = isErased
     this.bucket = bucket
     this.owner = owner
   }
@@ -159,7 +164,10 @@ export class LastCopies {
       for (const batch of batches) if (isGap(batch, 0)) gaps.get(entry)?.push(rangeOf(batch))
     const losses = new Map<StoredExtent, OffsetRange[]>()
     for await (const [entry, batches] of this.read(stored, (one) => this.savedFor(one))) {
-      const lost = batches.findLast((batch) => !isGap(batch, 0) && touches(gaps.get(entry) ?? [], rangeOf(batch)))
+      const lost = batches.findLast(
+        (batch) =>
+          !isGap(batch, 0) && touches(gaps.get(entry) ?? [], rangeOf(batch)) && !this.isErased(entry.note, batch),
+      )
       if (lost !== undefined) losses.set(entry, [...(losses.get(entry) ?? []), rangeOf(lost)])
     }
     return losses

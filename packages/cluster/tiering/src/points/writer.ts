@@ -16,7 +16,7 @@ import {
   savedLog,
 } from './format.ts'
 import { dataKey, type ListedPoint, newDataName, newPointKey } from './keys.ts'
-import { LastCopies } from './last-copies.ts'
+import { LastCopies, type IsErased } from './last-copies.ts'
 import { isIncomplete, isIntact, listPoints, loadPoint } from './reader.ts'
 
 /** A pack is sparse if less than this share of it is in use. */
@@ -76,13 +76,18 @@ export class PointWriter {
   private fullSequence = 0
   private incompleteLogs: readonly SavedLog[] = []
   private sparsePacks: ReadonlySet<string> = new Set()
+  /** The only packs that may be used while an erasure waits for a restore point, or else null. */
+  private cleanPacks: Set<string> | null = null
+  private readonly isErased: IsErased | undefined
   private logBytes = 0
 
-  constructor(bucket: Bucket, world: Pick<World, 'random' | 'log'>, owner: Owner) {
+  // oxlint-disable-next-line max-params -- the last one is optional.
+  constructor(bucket: Bucket, world: Pick<World, 'random' | 'log'>, owner: Owner, isErased?: IsErased) {
+    this.isErased = isErased
     this.bucket = bucket
     this.world = world
     this.owner = owner
-    this.lastCopies = new LastCopies(bucket, owner)
+    this.lastCopies = new LastCopies(bucket, owner, isErased)
   }
 
   /** The newest point, or null if there is none or it is known to be damaged. */
@@ -113,7 +118,7 @@ export class PointWriter {
     const points = await this.list()
     this.previous = null
     this.logs = new Map()
-    this.lastCopies = new LastCopies(this.bucket, this.owner)
+    this.lastCopies = new LastCopies(this.bucket, this.owner, this.isErased)
     this.planned.clear()
     this.base = EMPTY_CATALOG
     this.header = EMPTY_HEADER
@@ -128,11 +133,7 @@ export class PointWriter {
    */
   async verify(): Promise<void> {
     const prefix = dataKey(this.owner, '')
-    const sizes = new Map<string, number>()
-    for (const objects of toChunks((await this.bucket.list({ prefix })).objects, 10 * LOGS_PER_STEP)) {
-      for (const { key, bytes } of objects) sizes.set(key.slice(prefix.length), bytes)
-      await this.bucket.sleep(0)
-    }
+    const sizes = await this.listSizes()
     const lost = new Set<string>()
     const isLost = ({ pack, at, bytes }: Extent): boolean => at + bytes > (sizes.get(pack) ?? 0)
     for (const steps of [dropExtents(this.logs, isLost), this.lastCopies.drop(isLost)])
@@ -197,6 +198,25 @@ export class PointWriter {
     yield* dropExtents(this.logs, ({ pack }) => !pack.startsWith(`${this.sequence}-`))
   }
 
+  /**
+   * Marks the packs that may have records of these topics: all but those that other topics fill completely. The bytes
+   * that no extent uses any more could be of any topic.
+   */
+  async avoidPacksOf(topicIds: ReadonlySet<Uuid>): Promise<void> {
+    this.cleanPacks = null
+    if (topicIds.size === 0) return
+    const sizes = await this.listSizes()
+    const others = this.logs.values().filter(({ topicId }) => !topicIds.has(topicId))
+    const used = await this.bucket.runInTurns(usedBytes(others))
+    this.cleanPacks = new Set(used.keys().filter((pack) => used.get(pack) === sizes.get(pack)))
+  }
+
+  /** Makes the next point upload the extents in the marked packs again. Resolves with whether there were any. */
+  async dropAvoidedPacks(): Promise<boolean> {
+    const dropped = dropExtents(this.logs, ({ pack }) => this.cleanPacks?.has(pack) === false)
+    return (await this.bucket.runInTurns(dropped)).length > 0
+  }
+
   /** Decides what a leader must upload, from its summaries of its logs. */
   *plan(notes: readonly LogSummary[]): Steps<UploadPlan> {
     const { sparsePacks } = this
@@ -223,6 +243,7 @@ export class PointWriter {
 
   newPack(): { readonly pack: string; readonly key: string } {
     const pack = newDataName('pack', this.sequence, this.world.random)
+    this.cleanPacks?.add(pack)
     return { pack, key: dataKey(this.owner, pack) }
   }
 
@@ -296,6 +317,16 @@ export class PointWriter {
     // These extents belong to a point whose upload has failed.
     await this.bucket.runInTurns(this.lastCopies.drop(({ pack }) => isAbandoned(pack)))
     await removeData(this.bucket, dataKey(this.owner, ''), ({ name }) => isAbandoned(name))
+  }
+
+  private async listSizes(): Promise<ReadonlyMap<string, number>> {
+    const prefix = dataKey(this.owner, '')
+    const sizes = new Map<string, number>()
+    for (const objects of toChunks((await this.bucket.list({ prefix })).objects, 10 * LOGS_PER_STEP)) {
+      for (const { key, bytes } of objects) sizes.set(key.slice(prefix.length), bytes)
+      await this.bucket.sleep(0)
+    }
+    return sizes
   }
 
   private get baseObject(): ObjectEntry | null {

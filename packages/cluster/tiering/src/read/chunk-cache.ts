@@ -140,7 +140,8 @@ export class ChunkCache {
     const priorityOf = (cached: Chunk): number => cached.demand.priority(nowUs)
     let next: Chunk | null = null
     for (const candidate of this.unwritten)
-      if (candidate.bytes <= files.capacityBytes && (next === null || priorityOf(candidate) > priorityOf(next)))
+      if (candidate.log.isMemoryOnly?.() === true) this.unwritten.delete(candidate)
+      else if (candidate.bytes <= files.capacityBytes && (next === null || priorityOf(candidate) > priorityOf(next)))
         next = candidate
     if (next !== null) this.write(next, priorityOf)
     if (files.hasDiscarded) files.maintain()

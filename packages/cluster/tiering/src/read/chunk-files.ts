@@ -41,6 +41,8 @@ export class ChunkFiles {
   /** The total size of the files. Discarded files do not count, because they are removed before the next write. */
   bytes = 0
   capacityBytes = 0
+  /** How often the discarded files have been removed. */
+  cleanups = 0
   private readonly world: World
   private readonly events: ChunkFileEvents
   private readonly reads: TaskQueue
@@ -138,6 +140,7 @@ export class ChunkFiles {
       yield* call((done) => disk.remove(file.path, (error) => done(error?.code === 'ENOENT' ? null : error)))
       this.discarded.delete(file)
     }
+    this.cleanups++
     const { freeBytes, totalBytes } = yield* call<Volume>((done) => disk.volume(directory, done))
     const spareBytes = freeBytes - reserveBytes() - Math.min(Math.floor(totalBytes / 10), HEADROOM_BYTES)
     if (this.world.clock.monotonicUs() >= this.pausedUntilUs)

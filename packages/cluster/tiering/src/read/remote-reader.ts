@@ -1,4 +1,14 @@
-import { type Done, Draw, IoError, LIMITS, type ObjectStore, RateLimitedLog, type World } from '@millrace/base'
+import {
+  type Done,
+  Draw,
+  IoError,
+  LIMITS,
+  type ObjectStore,
+  RateLimitedLog,
+  type World,
+  fromCallback,
+  sum,
+} from '@millrace/base'
 import type { TimestampHit } from '@millrace/records'
 import { Catalog } from './catalog.ts'
 import { type Chunk, ChunkCache } from './chunk-cache.ts'
@@ -15,6 +25,8 @@ import type { ReadCounters, ReadStatus, RemoteLog, RemoteRead, RemoteSlice } fro
 const SEARCH_TIMEOUT_US = 10_000_000
 /** The shorter timeout for searches whose callers can do without the result. */
 const OPTIONAL_TIMEOUT_US = 2_000_000
+const DROP_POLL_US = 20_000
+const DROP_POLLS = 250
 const UNAVAILABLE =
   'cannot read from remote storage: consumers of these records wait; check the bucket and its credentials'
 const DAMAGED =
@@ -97,6 +109,19 @@ export class RemoteReader {
   /** Charges a restore's download to the broker's rate limit. Returns false if the caller must wait and try again. */
   admitDownload(bytes: number): boolean {
     return this.downloads.admit(bytes)
+  }
+
+  /** Resolves when the disk has no chunk of a log that is over. Rejects with an `IoError` if the disk fails. */
+  async dropOutdated(): Promise<void> {
+    const { cache, files, world } = this
+    cache.sweep()
+    // The first cleanup may have begun already, and may be followed by the write of such a chunk.
+    const target = files.cleanups + 2
+    for (let polls = 0; files.cleanups < target; polls++) {
+      if (polls === DROP_POLLS) throw new IoError('EAGAIN', 'remote.log.cache.dir', 'the cache cannot remove its files')
+      files.maintain()
+      await fromCallback<void>((done) => world.timers.after(DROP_POLL_US, () => done(null)))
+    }
   }
 
   stop(): void {
@@ -249,7 +274,8 @@ export class RemoteReader {
       chunk.demand.satisfied()
       this.downloads.update()
     }
-    return slice
+    const parts = chunk.log.erase?.(slice.parts)
+    return parts === undefined ? slice : { ...slice, parts, bytes: sum(parts.map(({ length }) => length)) }
   }
 
   private failed({ topic, partition }: RemoteLog, error: IoError): void {

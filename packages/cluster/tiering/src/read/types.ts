@@ -9,8 +9,12 @@ import type { TieredPartition } from '../format/types.ts'
 export interface RemoteLog extends TieredPartition {
   /** Returns the current head and offsets. The offsets from `logStart` up to `localStart` are only in the bucket. */
   bounds(): { readonly head: TierHead | null; readonly logStart: number; readonly localStart: number }
-  /** Whether the epoch is over, or the replica is gone. */
+  /** Whether the epoch is over, the replica is gone, or an erasure has changed the records. */
   isOver(): boolean
+  /** Present while the segments may have erased records. Returns a read's batches without them. */
+  readonly erase?: ((parts: readonly Uint8Array[]) => readonly Uint8Array[]) | undefined
+  /** Whether chunks must stay off the disk, because they may have erased records. */
+  isMemoryOnly?(): boolean
   /** Makes the waiting readers call `prepare` again, asynchronously. */
   wake(): void
 }

@@ -92,6 +92,19 @@ export class Bucket {
     return this.call((done) => this.store.upload(key, source, done))
   }
 
+  /** Like `upload`, for pieces that take time to produce. */
+  uploadStream(key: string, pieces: AsyncIterator<readonly Uint8Array[], void>): Promise<void> {
+    const source = (done: ObjectDone<readonly Uint8Array[] | null>): void =>
+      void pieces.next().then(
+        (next) => done(null, next.done === true ? null : next.value),
+        (error: unknown) => {
+          if (!(error instanceof IoError)) throw error
+          done(error, null)
+        },
+      )
+    return this.call((done) => this.store.upload(key, source, done))
+  }
+
   /** Lists the bucket's owners, with the current owner last. */
   async owners(): Promise<readonly ListedOwner[]> {
     return ownersIn((await this.list({ prefix: OWNERS_PREFIX })).objects)

@@ -1,4 +1,4 @@
-import { firstIndex, type Random } from '@millrace/base'
+import { firstIndex, type Random, type Uuid } from '@millrace/base'
 import type { TierHead } from '@millrace/metadata'
 import type { TieredPartition } from '../format/types.ts'
 
@@ -12,6 +12,15 @@ export interface TotalRetention {
 export interface LocalSegment {
   readonly baseOffset: number
   readonly size: number
+}
+
+/** Erasures that are applied to a remote tier together. */
+export interface TierErasure {
+  readonly ids: readonly Uuid[]
+  /** No later record is erased. */
+  readonly end: { readonly epoch: number; readonly endOffset: number }
+  /** Returns a batch without its erased records, or null if it cannot be read. */
+  readonly erase: (batch: Uint8Array) => Uint8Array | null
 }
 
 /** The tiering state machine's view of a partition during one leader epoch. The methods return the current state. */
@@ -36,6 +45,8 @@ export interface LeaderPartition {
    * could then still replace its records, so they must not be uploaded.
    */
   isSuspect(): boolean
+  /** Returns the erasures that wait for this remote tier, except `finished`. All local logs are clean by then. */
+  erasure?(finished: ReadonlySet<Uuid>): TierErasure | null
   localStart(): number
   /** Returns the local segments, oldest first. The last is the active segment. */
   segments(): readonly LocalSegment[]

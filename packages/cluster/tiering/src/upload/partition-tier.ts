@@ -3,6 +3,7 @@ import { Publisher, type PublisherEvents } from './publisher.ts'
 import { Sweeper, type SweeperDeps } from './sweeper.ts'
 import type { Job } from './task.ts'
 import { TierRetention } from './total-retention.ts'
+import { TierEraser } from './tier-eraser.ts'
 
 /** The state machine of one partition's remote tier, for one leader epoch and mode. */
 export interface PartitionTier {
@@ -10,6 +11,7 @@ export interface PartitionTier {
   /** The job that uploads sealed segments. Checking whether it is due is cheap. */
   readonly publisher: Job
   readonly sweeper: Pick<Sweeper, 'sweptUs'>
+  readonly eraser: Readonly<Pick<TierEraser, 'finished' | 'problem'>>
 }
 
 /**
@@ -22,6 +24,7 @@ export function createPartitionTier(
 ): PartitionTier {
   const sweeper = new Sweeper(led, deps)
   const retention = new TierRetention(led)
-  const publisher = new Publisher(led, { retention, sweeper, events: deps.events })
-  return { jobs: [retention.local, retention.remote, publisher, sweeper], publisher, sweeper }
+  const eraser = new TierEraser(led, sweeper)
+  const publisher = new Publisher(led, { retention, sweeper, eraser, events: deps.events })
+  return { jobs: [retention.local, retention.remote, publisher, sweeper], publisher, sweeper, eraser }
 }

@@ -8,6 +8,7 @@ import { deletableEnd, type LeaderPartition, segmentAfter } from './leader-parti
 import type { Garbage, Sweeper } from './sweeper.ts'
 import { perform, type Job, type OffsetRange, type Task } from './task.ts'
 import type { TierRetention } from './total-retention.ts'
+import type { Replacement, TierEraser } from './tier-eraser.ts'
 
 /** Segments that are uploaded within this time share one manifest and one commit. */
 const LINGER_US = 1_000_000
@@ -18,11 +19,20 @@ interface Draft {
   readonly base: TierHead
   /** The segments uploaded so far. They are reused if a later step fails. */
   readonly segments: RemoteSegment[]
+  /** The segment that an erasure has rewritten. */
+  readonly replacement?: Replacement
   /**
    * The commit to send to the controller, set once the manifest is uploaded. A commit can take effect even after its
    * request has failed, so the outcome must be read from the tier head.
    */
   proposal: { readonly commit: TierCommit; readonly replaced: readonly Garbage[] } | null
+}
+
+interface PublisherParts {
+  readonly retention: TierRetention
+  readonly sweeper: Sweeper
+  readonly eraser: TierEraser
+  readonly events: PublisherEvents
 }
 
 /** What the publisher reports. */
@@ -34,7 +44,8 @@ export interface PublisherEvents {
 }
 
 /**
- * Uploads a partition's sealed segments, and commits a new manifest that lists them.
+ * Uploads a partition's sealed segments, and commits a new manifest that lists them. It also commits the segments that
+ * an erasure has rewritten.
  *
  * | state    | next step                                            | after a failure                           |
  * |----------|------------------------------------------------------|-------------------------------------------|
@@ -47,31 +58,45 @@ export class Publisher implements Job {
   private readonly led: LeaderPartition
   private readonly retention: TierRetention
   private readonly sweeper: Sweeper
+  private readonly eraser: TierEraser
   private readonly events: PublisherEvents
   private draft: Draft | null = null
   /** The offset below which remote segments were removed to free space. The manifest may still list them. */
   private freedEnd = 0
+  /** Uploads and an erasure take turns, so that neither can hold up the other. */
+  private hasErasedLast = false
 
-  constructor(led: LeaderPartition, parts: { retention: TierRetention; sweeper: Sweeper; events: PublisherEvents }) {
+  constructor(led: LeaderPartition, parts: PublisherParts) {
     this.led = led
     this.retention = parts.retention
     this.sweeper = parts.sweeper
+    this.eraser = parts.eraser
     this.events = parts.events
   }
 
   due(): ReturnType<Job['due']> {
     if (this.draft !== null) return this.draft.proposal === null ? 'bucket' : 'controller'
-    if (this.nextRange() !== null) return 'upload'
+    if (this.nextRange() !== null || this.eraser.isDue) return 'upload'
     return this.retention.isManifestBehind ? 'bucket' : null
   }
 
   *run(): Task {
-    const draft = this.draft ?? (yield* this.upload())
+    const draft = this.draft ?? (yield* this.nextDraft())
+    if (draft === null) return
     if (this.isOpen(draft)) {
       draft.proposal ??= yield* this.propose(draft)
       yield* perform({ kind: 'commit', commit: draft.proposal.commit })
     }
     if (!this.isOpen(draft)) this.resolve(draft)
+  }
+
+  private *nextDraft(): Task<Draft | null> {
+    const hasUpload = this.nextRange() !== null || this.retention.isManifestBehind
+    this.hasErasedLast = this.eraser.isDue && !(hasUpload && this.hasErasedLast)
+    if (!this.hasErasedLast) return yield* this.upload()
+    const draft: Draft = { base: this.led.head(), segments: [], proposal: null }
+    const replacement = yield* this.eraser.step(this.nameFor('segment', draft))
+    return (this.draft = replacement && { ...draft, replacement })
   }
 
   private isOpen({ base }: Draft): boolean {
@@ -149,8 +174,10 @@ export class Publisher implements Job {
     assert(head.version === draft.base.version, 'a manifest follows the tier head that its objects are named after')
     const startOffset = effectiveLogStart(head, this.led.localStart())
     const old = yield* committedManifest(partition, head)
-    const all = { startOffset, pages: old.pages, segments: [...old.segments, ...draft.segments] }
+    const edited = yield* this.replaceSegment(old, draft.replacement, () => newName('page'))
+    const all = { startOffset, pages: edited.pages, segments: [...edited.segments, ...draft.segments] }
     const { pages, segments, dropped } = yield* this.rearrange(all, () => newName('page'))
+    dropped.push(...edited.dropped)
     const { endOffset, lastEpoch } = draft.segments.at(-1) ?? head
     const version = head.version + 1
     const content = { ...partition, leaderEpoch, version, startOffset, endOffset, lastEpoch, pages, segments }
@@ -161,6 +188,23 @@ export class Publisher implements Job {
       commit: { topicId: partition.topicId, partition: partition.partition, leaderEpoch, startOffset, next },
       replaced: head.manifest === null ? dropped : [{ name: head.manifest }, ...dropped],
     }
+  }
+
+  /** Puts a rewritten segment in the place of its original, in the manifest or in a new version of its page. */
+  private *replaceSegment(
+    { pages, segments }: Pick<Manifest, 'pages' | 'segments'>,
+    replacement: Replacement | undefined,
+    newName: () => string,
+  ): Task<Pick<Manifest, 'pages' | 'segments'> & { dropped: Garbage[] }> {
+    if (replacement === undefined) return { pages, segments, dropped: [] }
+    const { old, fresh } = replacement
+    const swapped = (list: readonly RemoteSegment[]): RemoteSegment[] =>
+      list.map((segment) => (segment.name === old.name ? fresh : segment))
+    const at = pages.findIndex(({ endOffset }) => endOffset >= old.endOffset)
+    const page = pages[at]
+    if (page === undefined) return { pages, segments: swapped(segments), dropped: [{ name: old.name }] }
+    const rewritten = yield* this.writePage(newName(), swapped(yield* committedPage(this.led.id, page)))
+    return { pages: pages.with(at, rewritten), segments, dropped: [{ name: page.name }, { name: old.name }] }
   }
 
   /**
@@ -231,11 +275,12 @@ export class Publisher implements Job {
    * Finishes a draft after the tier head has moved past the draft's base version. At that point, the draft has either
    * been committed or can never be.
    */
-  private resolve({ base, segments, proposal }: Draft): void {
+  private resolve({ base, segments, replacement, proposal }: Draft): void {
     this.draft = null
     const head = this.led.head()
     if (proposal === null || proposal.commit.next?.manifest !== head.manifest) return this.sweeper.request()
     this.sweeper.replaced(head.version, proposal.replaced)
+    if (replacement !== undefined) this.eraser.advance(replacement.fresh)
     const hole = { from: Math.max(base.endOffset, head.startOffset), below: segments[0]?.baseOffset ?? 0 }
     if (hole.from < hole.below) this.events.skipped(hole)
     this.events.published(segments)

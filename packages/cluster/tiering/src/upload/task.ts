@@ -21,6 +21,14 @@ export type TierRequest =
   | (Named & { readonly kind: 'writeManifest'; readonly content: Manifest })
   | (Named & { readonly kind: 'writePage'; readonly content: readonly RemoteSegment[] })
   | (Named & OffsetRange & { readonly kind: 'writeSegment' })
+  | (Named & {
+      readonly kind: 'eraseSegment'
+      readonly segment: RemoteSegment
+      /** Returns a batch without its erased records, or null if it cannot be read. */
+      readonly erase: (batch: Uint8Array) => Uint8Array | null
+    })
+  // Fails if the partition has objects that a restore has left out of its log.
+  | { readonly kind: 'checkHeld'; readonly partition: TieredPartition }
   | { readonly kind: 'list'; readonly query: ObjectQuery }
   | { readonly kind: 'remove'; readonly key: string }
   | { readonly kind: 'abortUploads'; readonly prefix: string; readonly ageMs: number }
@@ -31,6 +39,7 @@ interface Results {
   readonly readManifest: Manifest
   readonly readPage: readonly RemoteSegment[]
   readonly writeSegment: RemoteSegment
+  readonly eraseSegment: RemoteSegment | null
   readonly list: ObjectPage
 }
 

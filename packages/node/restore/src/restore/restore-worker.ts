@@ -313,7 +313,7 @@ export class RestoreWorker {
       this.status.steps++
       this.status.bytes += batches.length
       await this.pace(log, batches.length)
-      await writer.write(splitBatches(batches).map(committedOnly(aborted)))
+      await writer.write(this.broker.erasures.filter(log, splitBatches(batches)).map(committedOnly(aborted)))
     }
   }
 
@@ -331,7 +331,7 @@ export class RestoreWorker {
     for (; !tiering.reads.reader.admitDownload(bytes); status.steps++) await bucket.sleep(PACE_MS)
   }
 
-  /** Reads the saved batches that have not been written to the logs yet. */
+  /** Reads the saved batches that have not been written to the logs yet, without the records that are erased by now. */
   private async *readRest(
     point: RestorePoint,
     writers: ReadonlyMap<SavedLog, LogWriter>,
@@ -345,7 +345,7 @@ export class RestoreWorker {
     for await (const { log, batches } of this.read(point, [...rests.keys()])) {
       const target = rests.get(log)
       this.status.bytes += batches.length
-      if (target !== undefined) yield { ...target, batches: splitBatches(batches) }
+      if (target !== undefined) yield { ...target, batches: this.broker.erasures.filter(log, splitBatches(batches)) }
     }
   }
 

@@ -66,6 +66,17 @@ import {
 import { TransactionAdmin } from './transactions.ts'
 import { HealthAdmin } from './health.ts'
 import { IntegrityAdmin } from './integrity.ts'
+import {
+  describeErasures,
+  type DescribeErasuresOptions,
+  erase,
+  type EraseOptions,
+  ERASURE,
+  type ErasurePreview,
+  type ErasureSelection,
+  type ErasureStatus,
+  previewErasure,
+} from './erasure.ts'
 
 /**
  * Describes and changes a cluster. The last argument of each method accepts `signal` and `timeoutMs`.
@@ -385,6 +396,28 @@ export class Admin extends BackupAdmin {
   async deleteRecordsOf(deletions: readonly RecordDeletion[], options: CallOptions = {}): Promise<readonly number[]> {
     check('admin.deleteRecordsOf', ADMIN.deleteRecordsOf, { deletions, options })
     return unwrapAll('partitions', await this.calls.run(options, (call) => deleteRecords(call, deletions)))
+  }
+
+  /** Counts the records that `erase` would remove. It reads the whole topic, so it needs the READ permission. */
+  async previewErasure(selection: ErasureSelection, options: CallOptions = {}): Promise<ErasurePreview> {
+    check('admin.previewErasure', ERASURE.preview, { selection, options })
+    return this.calls.run(options, (call) => previewErasure(call, selection))
+  }
+
+  /**
+   * Removes the records with some keys from a topic, as far as they were written before the call. Resolves once the
+   * erasure is recorded; `describeErasures` tells when it is done. The call needs Millrace and the DELETE permission.
+   * A compacted topic keeps its tombstones and gets new ones, which needs READ and WRITE.
+   */
+  async erase(selection: ErasureSelection, options: EraseOptions = {}): Promise<{ readonly id: string }> {
+    check('admin.erase', ERASURE.erase, { selection, options })
+    return { id: await this.calls.run(options, (call) => erase(call, selection, options)) }
+  }
+
+  /** The progress and receipts of erasures, the oldest first. Unknown IDs and hidden topics are left out. */
+  async describeErasures(options: DescribeErasuresOptions = {}): Promise<readonly ErasureStatus[]> {
+    check('admin.describeErasures', ERASURE.describe, { options })
+    return this.calls.run(options, (call) => describeErasures(call, options.ids ?? null))
   }
 
   /**

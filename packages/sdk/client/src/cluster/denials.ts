@@ -14,6 +14,7 @@ import {
   VerifyReplicasApi,
   MetadataApi,
   RestoreClusterApi,
+  EraseRecordsApi,
 } from '@millrace/protocol'
 import { type Denial, DENIAL_CODES } from '../security/authorization-error.ts'
 
@@ -70,6 +71,7 @@ const OPERATIONS: Readonly<Record<number, Denial['operation'] | Partial<Record<R
   [AlterDemotionApi.key]: 'alter',
   [VerifyReplicasApi.key]: 'read',
   [DescribeIntegrityApi.key]: 'describe',
+  [EraseRecordsApi.key]: 'delete',
   [PruneStateApi.key]: 'alter',
   [DebugNodeApi.key]: 'alter-configs',
   [RestoreClusterApi.key]: 'alter',

@@ -154,7 +154,7 @@ const GROUPS_PER_REQUEST = 100
  * its partitions.
  */
 export async function findConsumerGroups(
-  call: Call,
+  call: Pick<Call, 'client' | 'options'>,
   topic: string,
 ): Promise<Pick<SendBackResult, 'groups' | 'uncheckedGroups'>> {
   const { groups: admin, shareGroups } = call.client.admin

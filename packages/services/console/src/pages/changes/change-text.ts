@@ -39,6 +39,7 @@ const TEXTS: Readonly<Record<string, Text>> = {
   'topic move': (change) => `moved ${partitionsOf(change)} of topic ${change.name} to other directories`,
   'topic elect': (change) => `elected leaders for ${partitionsOf(change)} of topic ${change.name}`,
   'topic delete-records': (change) => `deleted records in ${partitionsOf(change)} of topic ${change.name}`,
+  'topic erase': (change) => `erased keys from topic ${change.name} (erasure ${settingOf(change, 'erasure').to})`,
   'group alter': (change) => `changed group ${change.name}${formatDetails(change)}`,
   'group delete': ({ name }) => `deleted group ${name}`,
   'group reset-offsets': (change) =>

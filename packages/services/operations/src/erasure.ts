@@ -1,0 +1,202 @@
+// Plans the erasure of keys as people name them: in every byte form, and in every topic that holds copies of them.
+import { isUtf8 } from 'node:buffer'
+import {
+  asBuffer,
+  isJsonObject,
+  isQueueDeadLetterTopic,
+  isRetryTopic,
+  ownerOf,
+  parseExactJson,
+  scheduleTopic,
+  toChunks,
+  undeliverableTopic,
+} from '@millrace/base'
+import {
+  type Client,
+  type ConsumedRecord,
+  deadLetterTopic,
+  type ErasureSelection,
+  findAuthorizationError,
+  retryTopic,
+} from '@millrace/client'
+import { findConsumerGroups, MAX_ERASED_KEYS, selectedKey } from '@millrace/client/internal'
+
+/** What a user wants to erase. */
+export interface ErasureRequest {
+  readonly topics: readonly string[]
+  /** The dead letter topics whose names applications have chosen. */
+  readonly deadLetterTopics: readonly string[]
+  readonly keys: readonly Uint8Array[]
+  readonly prefixes: readonly Uint8Array[]
+  /**
+   * Decodes the keys that have a schema to JSON. An entry is null for a key without one, and an error if decoding has
+   * failed. Without this function, keys are compared only as bytes.
+   */
+  readonly decodeKeys?: (records: readonly ConsumedRecord[]) => Promise<readonly (string | Error | null)[]>
+  /** Called after each batch of records that was read. */
+  readonly onProgress?: (topic: string, records: number) => void
+}
+
+/** The erasures of one topic, and what a search has found for them. */
+export interface PlannedErasure {
+  readonly topic: string
+  readonly selections: readonly ErasureSelection[]
+  readonly records: number
+  /** The number of records whose keys could not be decoded, and may be other forms of the wanted keys. */
+  readonly undecodable: number
+}
+
+export interface ErasurePlan {
+  /** In the order in which records travel, so that none moves from a later topic into one that is erased already. */
+  readonly erasures: readonly PlannedErasure[]
+  /** The retry and dead letter topics of groups that this user may not read, and that are not known to be related. */
+  readonly unchecked: readonly string[]
+}
+
+type Target = Pick<ErasureSelection, 'topic' | 'keyHeader' | 'headers'>
+
+const SCHEDULED_KEY = 'millrace-deliver-key'
+/** The headers in which retries, and the dead letters of Millrace, Kafka and Spring, name their original topic. */
+const ORIGIN_HEADERS = [
+  'millrace-retry-topic',
+  'millrace-topic',
+  '__connect.errors.topic',
+  '__dlq.errors.topic',
+  'kafka_dlt-original-topic',
+  'kafka_original-topic',
+]
+const SHARE_DEAD_LETTERS = 'errors.deadletterqueue.topic.name'
+
+/** Reads the topics and their companions, and changes nothing. */
+export async function planErasure(client: Client, request: ErasureRequest): Promise<ErasurePlan> {
+  await client.admin.describeTopics([...request.topics, ...request.deadLetterTopics])
+  const existing = new Set((await client.admin.listTopics()).map(({ name }) => name))
+  const ofGroups = [...existing].filter(
+    (name) => (isRetryTopic(name) || isQueueDeadLetterTopic(name)) && ownerOf(name) === null,
+  )
+  const withCompanions = (target: Target): Target[] =>
+    [
+      { ...target, topic: scheduleTopic(target.topic), keyHeader: SCHEDULED_KEY },
+      target,
+      { ...target, topic: undeliverableTopic(target.topic) },
+    ].filter(({ topic }) => existing.has(topic))
+  const erasures: PlannedErasure[] = []
+  const unchecked = new Set<string>()
+  for (const origin of request.topics) {
+    for (const target of withCompanions({ topic: origin })) erasures.push(await search(client, target, request))
+    const headers = Object.fromEntries(ORIGIN_HEADERS.map((name) => [name, origin]))
+    const related = new Set([...request.deadLetterTopics, ...(await topicsOfReaders(client, origin))])
+    for (const topic of new Set([...ofGroups, ...related]))
+      try {
+        const found: Search[] = []
+        for (const target of withCompanions({ topic, headers })) found.push(await search(client, target, request))
+        // A group may have been deleted, and have left its dead letters behind.
+        if (related.has(topic) || found.some(({ hasOrigin }) => hasOrigin)) erasures.push(...found)
+      } catch (error) {
+        if (related.has(topic) || findAuthorizationError(error) === null) throw error
+        unchecked.add(topic)
+      }
+  }
+  return { erasures, unchecked: [...unchecked] }
+}
+
+/** The names of the retry and dead letter topics of the groups that read a topic. They need not exist. */
+async function topicsOfReaders(client: Client, topic: string): Promise<readonly string[]> {
+  const { groups } = await findConsumerGroups({ client, options: {} }, topic)
+  const configured = async (name: string): Promise<string[]> => {
+    const [entries = []] = await client.admin.configs.describe([{ type: 'group', name }]).catch((error: unknown) => {
+      if (findAuthorizationError(error) === null) throw error
+      return []
+    })
+    return entries.flatMap((entry) => (entry.name === SHARE_DEAD_LETTERS && entry.value ? [entry.value] : []))
+  }
+  const names: string[] = []
+  for (const group of groups) names.push(retryTopic(group), deadLetterTopic(group), ...(await configured(group)))
+  return names
+}
+
+interface Search extends PlannedErasure {
+  /** Whether any record has the target's headers. */
+  readonly hasOrigin: boolean
+}
+
+async function search(client: Client, target: Target, request: ErasureRequest): Promise<Search> {
+  const { topic } = target
+  const forms = new Map(request.keys.map((key) => [latin1(key), key]))
+  const starts = request.prefixes.map(latin1)
+  const [wanted, textStarts] = [new Set(request.keys.map(utf8).map(meaningOf)), request.prefixes.map(utf8)]
+  const counts = { read: 0, records: 0, undecodable: 0, hasOrigin: false }
+  const consumer = client.consumer({
+    assign: [{ topic }],
+    until: 'end',
+    committedOnly: false,
+    onOutOfRange: 'earliest',
+  })
+  for await (const batch of consumer.batches()) {
+    const records = batch.flatMap((record) => {
+      const key = selectedKey(record, target)
+      return key === null ? [] : [{ ...record, key }]
+    })
+    const decoded = await request.decodeKeys?.(records)
+    for (const [at, { key, value }] of records.entries()) {
+      const [bytes, text] = [latin1(key), decoded?.[at]]
+      const meaning = text === undefined || text instanceof Error ? null : meaningOf(text ?? utf8(key))
+      const isSelected = forms.has(bytes) || starts.some((start) => bytes.startsWith(start))
+      const isOtherForm =
+        !isSelected &&
+        meaning !== null &&
+        (wanted.has(meaning) || textStarts.some((start) => meaning.startsWith(start)))
+      if (isOtherForm) forms.set(bytes, Uint8Array.from(key))
+      if ((isSelected || isOtherForm) && value !== null) counts.records++
+      if (!isSelected && text instanceof Error) counts.undecodable++
+      counts.hasOrigin = true
+    }
+    request.onProgress?.(topic, (counts.read += batch.length))
+  }
+  const { records, undecodable, hasOrigin } = counts
+  return {
+    topic,
+    selections: toSelections(target, [...forms.values()], request.prefixes),
+    records,
+    undecodable,
+    hasOrigin,
+  }
+}
+
+/** Divides keys and prefixes among as many erasures as they need. */
+export function toSelections(
+  target: Target,
+  keys: readonly Uint8Array[],
+  prefixes: readonly Uint8Array[],
+): readonly ErasureSelection[] {
+  const items = [
+    ...prefixes.map((bytes) => ({ bytes, isPrefix: true })),
+    ...keys.map((bytes) => ({ bytes, isPrefix: false })),
+  ]
+  return Array.from(toChunks(items, MAX_ERASED_KEYS), (chunk) => ({
+    ...target,
+    keys: chunk.filter(({ isPrefix }) => !isPrefix).map(({ bytes }) => bytes),
+    prefixes: chunk.filter(({ isPrefix }) => isPrefix).map(({ bytes }) => bytes),
+  }))
+}
+
+/**
+ * Returns one text for all spellings of a key: a JSON string without its quotes, and other JSON without spaces and
+ * with sorted fields. A bare number stays as it is, because `1.10` and `1.1` may be different IDs.
+ */
+function meaningOf(text: string): string {
+  if (!/^\s*["[{]/.test(text)) return text
+  const sorted = (_name: string, value: unknown): unknown =>
+    isJsonObject(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value
+  const value = parseExactJson(text) ?? text
+  return typeof value === 'string' ? value : JSON.stringify(value, sorted)
+}
+
+function latin1(bytes: Uint8Array): string {
+  return asBuffer(bytes).toString('latin1')
+}
+
+/** Bytes that are not UTF-8 become a text that no other bytes become. */
+function utf8(bytes: Uint8Array): string {
+  return isUtf8(bytes) ? asBuffer(bytes).toString() : `\uD800${latin1(bytes)}`
+}
