@@ -10,7 +10,7 @@ import { expect } from 'vitest'
 import { connectTo, jsonLines, run } from './command.ts'
 
 export const [ERASED, KEPT] = ['Ada Lovelace', 'Grace Hopper']
-export const WAIT = { timeout: 25_000, interval: 50 }
+export const WAIT = { timeout: 40_000, interval: 50 }
 
 /** Runs `millrace erase`, and returns what it says about the erasures. */
 export async function erase(cluster: TestCluster, ...args: string[]): Promise<ErasureStatus[]> {

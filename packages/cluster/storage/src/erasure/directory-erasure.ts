@@ -1,7 +1,6 @@
-import { fromCallback, IoError, type Uuid } from '@millrace/base'
-import { journalFileName } from '../disk/file-names.ts'
+import { type DirEntry, fromCallback, IoError, type Uuid } from '@millrace/base'
+import { parseJournalName } from '../disk/file-names.ts'
 import { Throttler } from '../disk/throttler.ts'
-import { listSlots, type Slots } from '../journal/slots.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import type { PartitionLog } from '../types.ts'
 import { type AppliedErasures, readApplied, writeApplied } from './checkpoint.ts'
@@ -57,20 +56,23 @@ export class DirectoryErasure implements ErasedDirectory<PartitionLog> {
 
   eraseJournal(): Promise<void> {
     const { journal, world, path } = this.#deps
-    const listFiles = async (): Promise<readonly number[]> => {
-      const { own, unrecognized } = await fromCallback<Slots>((done) => listSlots(world.disk, path, done))
-      return [...own, ...unrecognized]
+    const listFiles = async (): Promise<ReadonlySet<string>> => {
+      const entries = await fromCallback<readonly DirEntry[]>((done) => world.disk.list(path, done))
+      return new Set(
+        entries.flatMap(({ name, kind }) => (kind === 'file' && parseJournalName(name) !== null ? name : [])),
+      )
     }
     return this.#run(async () => {
       if (journal !== null) await fromCallback<void>((done) => journal.flush(done))
-      const old = new Set(await listFiles())
+      let old = await listFiles()
       if (journal !== null) await fromCallback<void>((done) => journal.eraseNow(done))
       for (let polls = 0; ; polls++) {
-        const left = (await listFiles()).find((slot) => old.has(slot))
+        old = old.intersection(await listFiles())
+        const [left] = old
         if (left === undefined) return fromCallback<void>((done) => world.disk.syncDir(path, done))
         const problem =
           'the file is not removed yet; if that lasts, the journal does not know it, and you can delete it'
-        if (polls === JOURNAL_POLLS) throw new IoError('EAGAIN', `${path}/${journalFileName(left)}`, problem)
+        if (polls === JOURNAL_POLLS) throw new IoError('EAGAIN', `${path}/${left}`, problem)
         await this.#sleep()
       }
     })
