@@ -1,4 +1,5 @@
 import { type File, fromCallback, IoError } from '@millrace/base'
+import type { Step } from '../disk/flow.ts'
 import { BatchCheck } from '@millrace/records'
 import { CompactedFile } from '../compaction/compacted-file.ts'
 import { abortSwap, swapIn } from '../compaction/swap.ts'
@@ -10,6 +11,7 @@ import { visitBatches } from '../segment/record-reader.ts'
 import { Segment } from '../segment/segment.ts'
 import type { Eraser } from './eraser.ts'
 import { ErasingVisitor } from './erasing-visitor.ts'
+import { watchedStep } from './watched-step.ts'
 
 /**
  * One pass over a log, which replaces each segment that has erased records. The caller must keep compaction and repairs
@@ -33,8 +35,8 @@ export class LogErasure {
     const log = this.#log
     try {
       this.#check()
-      if (log.hasUnsyncedTruncation) await fromCallback<void>((done) => log.sync.flush(done))
-      await fromCallback<void>((done) => log.reader.checkEnd(done))
+      if (log.hasUnsyncedTruncation) await this.#wait((done) => log.sync.flush(done))
+      await this.#wait((done) => log.reader.checkEnd(done))
       for (const segment of log.segments.slice()) {
         const isLast = await this.#eraseSegment(segment).catch((error: unknown) => {
           // Retention has deleted the segment. Its file is a leftover now.
@@ -46,7 +48,7 @@ export class LogErasure {
         if (isLast) break
       }
       // A power loss must not bring back records that a truncation has removed.
-      await fromCallback<void>((done) => log.sync.flush(done))
+      await this.#wait((done) => log.sync.flush(done))
       this.#check()
     } catch (error) {
       if (error instanceof CorruptLogError && !log.closed) log.reportCorruption(error)
@@ -70,11 +72,11 @@ export class LogErasure {
     this.#check(segment)
     if (log.hasUnsyncedTruncation) throw new IoError('EAGAIN', log.dir, 'the log is being truncated')
     if (segment === log.active) log.rollEmpty(world.clock.wallMs())
-    await fromCallback<void>((done) => log.sync.flush(done))
+    await this.#wait((done) => log.sync.flush(done))
     this.#check(segment)
     if (journal === null || !log.offsets.mayReplayBelow(log.writtenEndOf(segment))) return
     const { recoveryPoint } = log
-    await fromCallback<void>((done) => journal.releaseRecords(log, done))
+    await this.#wait((done) => journal.releaseRecords(log, done))
     this.#check(segment)
     log.offsets.markReleased(recoveryPoint)
   }
@@ -83,7 +85,7 @@ export class LogErasure {
     const log = this.#log
     const { disks, space, remover } = log.deps
     if (!space.hasSpaceFor(segment.size))
-      await fromCallback<void>((done) => remover.afterDueRemovals(() => space.refresh(() => done(null))))
+      await this.#wait((done) => remover.afterDueRemovals(() => space.refresh(() => done(null))))
     this.#check(segment)
     const fresh = Segment.empty(log.dir, segment.baseOffset, segment.modifiedMs)
     const file = await fromCallback<File>((done) =>
@@ -135,6 +137,10 @@ export class LogErasure {
     // The file of an empty segment may not exist yet.
     if (size > 0) await fromCallback<void>((done) => visitBatches(request, done)).finally(() => this.#check(segment))
     return visitor
+  }
+
+  #wait(step: Step): Promise<void> {
+    return watchedStep(this.#log.deps.world.timers, step, () => this.#check())
   }
 
   #check(segment?: Segment): void {
