@@ -24,6 +24,7 @@ import { STREAMS_BUGS } from './streams-bugs.ts'
 import { TIERED_BUGS } from './tiered-bugs.ts'
 import { TRANSACTION_BUGS } from './transaction-bugs.ts'
 import { UNDELETE_BUGS } from './undelete-bugs.ts'
+import { ERASURE_BUGS } from './erasure-bugs.ts'
 import { SCRUB_BUGS } from './scrub-bugs.ts'
 import { BACKUP_BUGS } from './backup-bugs.ts'
 
@@ -58,6 +59,7 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['comparison', COMPARISON_BUGS],
   ['maintenance', MAINTENANCE_BUGS],
   ['scrub', SCRUB_BUGS],
+  ['erasure', ERASURE_BUGS],
   ['limits', LIMIT_BUGS],
 ])
 

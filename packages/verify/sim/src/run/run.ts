@@ -119,6 +119,11 @@ async function simulationOf(plan: Plan): Promise<Simulation> {
   if (keepUp !== undefined) return drivenBy((deps) => new KeepUpRun(keepUp, deps))
   if ((plan.lasting ?? plan.consumers ?? plan.queues ?? plan.tiered) !== undefined)
     return new Simulation(plan, async () => undefined)
+  const { erasures } = plan
+  if (erasures !== undefined) {
+    const [{ ErasuresRun }] = await Promise.all([import('./scenarios/erasures-run.ts'), preloadModules()])
+    return new Simulation(plan, null, (_, deps) => new ErasuresRun(plan, erasures, deps))
+  }
   if (plan.hasOperators === true) {
     const { OperatorsRun } = await import('./scenarios/operators-run.ts')
     return new Simulation(plan, null, (_, deps) => new OperatorsRun(plan, deps))

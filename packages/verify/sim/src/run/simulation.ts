@@ -46,6 +46,7 @@ import { RarePaths } from './checks/rare-paths.ts'
 import { Trace } from './trace.ts'
 import { finalizeRequest } from './operations/finalization.ts'
 import { isFalseFinding } from './checks/found-damage.ts'
+import { ERASED_TOPIC } from '../workload/erasures/plan.ts'
 
 const S = 1_000_000
 /** All replicas must be equal within this time after the last write. */
@@ -166,6 +167,7 @@ export class Simulation implements NodeWatcher {
         tiered ??
         restores ??
         this.plan.backups ??
+        this.plan.erasures ??
         undeletes ??
         schedules ??
         services ??
@@ -358,6 +360,7 @@ export class Simulation implements NodeWatcher {
         ...compactedQueueTopics(this.plan.queues),
         COMPACTED_STEPS,
         SCHEDULE_TOPIC,
+        ERASED_TOPIC,
         PRICES,
         ...(this.plan.backups === undefined ? [] : Object.keys(BACKUP_TOPICS)),
       ],

@@ -15,6 +15,7 @@ import { lastingKindForSeed } from '../scenarios/queues-plan.ts'
 import { losesElection } from '../scenarios/real-clients.ts'
 import { electsUncleanly } from '../scenarios/tiered-plan.ts'
 import { withFrequentScrubs } from '../scenarios/scrub-plan.ts'
+import { withErasures } from '../scenarios/erasures-plan.ts'
 
 /** How often each kind of cluster is chosen. */
 const SHAPES = { one: 6, three: 70, five: 14, split: 10 }
@@ -120,6 +121,7 @@ const CLIENTS_OF: Partial<Record<ScenarioName, Partial<ClientsPlan>>> = {
 /** Creates the random plan of a seed. With a scenario, the plan repeats only that scenario's faults. */
 export function drawPlan(seed: number, scenario?: ScenarioName): Plan {
   if (scenario === 'mixed') return drawPlan(seed, scenarioOfMixed(seed))
+  if (scenario === 'erasures') return withErasures(drawPlan(seed))
   return withSmallLimits(withFrequentScrubs(applyVariations(drawBasicPlan(seed, scenario), scenario), scenario))
 }
 

@@ -3,6 +3,7 @@ import type { LimitValues } from '@millrace/base'
 import type { TransactionsSpec, WorkloadRates, WorkloadOptions } from '../../workload/shape.ts'
 import type { BusyDisksPlan } from '../../workload/busy-disks/plan.ts'
 import type { ConsumersPlan } from '../../workload/consumers/plan.ts'
+import type { ErasuresPlan } from '../../workload/erasures/plan.ts'
 import type { KeepUpPlan } from '../../workload/keep-up/plan.ts'
 import type { ProgramPlan } from '../../workload/programs/plan.ts'
 import type { TieredPlan } from '../../workload/tiered/plan.ts'
@@ -242,6 +243,7 @@ export interface Plan {
   /** An operator who works on a degraded cluster. */
   readonly maintenance?: MaintenancePlan
   readonly scrub?: ScrubPlan
+  readonly erasures?: ErasuresPlan
   /** A share group workload. */
   readonly queues?: QueuesRunPlan
   /** Tiered topics and their bucket. */

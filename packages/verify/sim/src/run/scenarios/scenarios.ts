@@ -348,6 +348,7 @@ const SCENARIOS = {
   clocks: none,
   schedules: none,
   streams: none,
+  erasures: none,
   mixed: none,
 }
 

@@ -95,6 +95,7 @@ export function describePlan(plan: Plan): string {
     ...(plan.closedPorts === undefined ? [] : [`closed ports ${JSON.stringify(plan.closedPorts)}`]),
     ...(plan.worsening === undefined ? [] : [`worsening ${JSON.stringify(plan.worsening)}`]),
     ...('log.scrub.interval.ms' in plan.properties ? ['frequent scrubs'] : []),
+    ...(plan.erasures === undefined ? [] : [`erasures ${JSON.stringify(plan.erasures)}`]),
     ...(plan.scrub === undefined ? [] : [`scrub ${JSON.stringify(plan.scrub)}`]),
     ...(plan.backups === undefined ? [] : [`backups ${JSON.stringify(plan.backups)}`]),
     ...(plan.maintenance === undefined ? [] : [`maintenance ${JSON.stringify(plan.maintenance)}`]),

@@ -1,0 +1,124 @@
+import { Draw, type World } from '@millrace/base'
+import { Violation } from '@millrace/history-checker'
+import { erasuresIn } from '@millrace/metadata'
+import { type Incarnation, SimBucket, SimClock } from '@millrace/sim-world'
+import type { ErasuresPlan } from '../../workload/erasures/plan.ts'
+import { ErasingPrograms } from '../../workload/erasures/programs.ts'
+import { Machines } from '../../workload/machines.ts'
+import type { ClientProcess } from '../../workload/programs/client-process.ts'
+import { errorStack } from '../cluster/exits.ts'
+import type { SimNode } from '../cluster/sim-node.ts'
+import { hostOf } from '../plan/action.ts'
+import type { Plan } from '../plan/plan.ts'
+import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
+
+const POLL_US = 20_000
+const CHUNK_BYTES = 65_536
+/** Chunks overlap, so that one of them has the whole value. */
+const OVERLAP_BYTES = 16
+
+/**
+ * Erases keys while the plan's faults hit the cluster. All disks are searched at each receipt, and a node's disks again
+ * when it starts. At the end, every erasure must expire, and the bucket is searched too.
+ */
+export class ErasuresRun implements ScenarioRun {
+  readonly hasOperator = true
+  readonly paths = { 'erasure finished during faults': 0 }
+  readonly #plan: Plan
+  readonly #deps: ScenarioDeps
+  readonly #bucket: SimBucket
+  readonly #process: ClientProcess
+  readonly #programs: ErasingPrograms
+  readonly #working: Promise<void>
+  readonly #chunk = new Uint8Array(CHUNK_BYTES + OVERLAP_BYTES)
+  /** The nodes whose disks may come back from a backup or from outside the cluster. They must only become clean. */
+  readonly #returning: ReadonlySet<number>
+
+  constructor(plan: Plan, erasures: ErasuresPlan, deps: ScenarioDeps) {
+    const { schedule, network, random, trace } = deps
+    const bootstrap = plan.nodes.filter(({ broker }) => broker).map(({ id }) => ({ host: hostOf(id), port: 9092 }))
+    const env = { schedule, network, random: random.fork('erasures') }
+    const epochMs = new SimClock({ nowUs: 0 }).wallMs()
+    const machines = new Machines({ env, bootstrap, epochMs, trace: (who, text) => trace.add(who, text) }, 2_000)
+    this.#plan = plan
+    this.#deps = deps
+    this.#bucket = new SimBucket({ schedule, random: random.fork('bucket'), pageEntries: 1_000, changing: () => {} })
+    this.#process = machines.process('eraser', 'eraser')
+    const draw = new Draw(env.random.fork('programs'))
+    const log = (text: string): void => trace.add('eraser', text)
+    this.#programs = new ErasingPrograms({ plan: erasures, process: this.#process, draw, trace: log })
+    this.#working = this.#process.run(() => this.#programs.run())
+    this.#returning = new Set(
+      plan.acts.flatMap((act) => (act.kind === 'restore' || act.kind === 'remove-broker' ? [act.node] : [])),
+    )
+    this.#watchReceipts()
+  }
+
+  spawned(node: SimNode, incarnation: Incarnation, world: World): World {
+    this.#check(node)
+    return { ...world, openObjectStore: () => this.#bucket.store(incarnation) }
+  }
+
+  async run(): Promise<void> {
+    const { driver, cluster, invariants } = this.#deps
+    const { ledger } = this.#programs
+    this.#programs.isCalm = true
+    await this.#complete('clients-come-to-an-end', () => this.#working)
+    await driver.waitUntil('erasures-finish', () => {
+      const [first] = erasuresIn(invariants.image, 'logs', 'tiers', 'backup', 'done')
+      return first
+        ? `erasure ${first[0]}: ${JSON.stringify(invariants.image.table('erasureProgress').get(first[0]))}`
+        : null
+    })
+    for (const id of ledger.erasures.keys()) ledger.finished(id)
+    await driver.waitUntil('transactions-end', () => invariants.openTransaction())
+    const isLossless =
+      this.#plan.properties['flush.mode'] === 'fsync' && !this.#plan.acts.some(({ kind }) => kind === 'damage')
+    ledger.check(await this.#complete('acked-is-readable', () => this.#programs.readAll()), isLossless)
+    if (isLossless) await this.#complete('replicas-are-equal', () => this.#programs.compareReplicas())
+    for (const node of cluster.nodes) this.#check(node)
+    await driver.waitUntil('erased-is-gone', () => {
+      const object = [...this.#bucket.objects].find(([, bytes]) => ledger.find(bytes) !== undefined)
+      if (object !== undefined) return `the bucket's ${object[0]} has ${ledger.find(object[1])}`
+      return cluster.nodes.map((node) => this.#search(node)).find((found) => found !== null) ?? null
+    })
+    driver.after(0, () => this.#process.kill())
+  }
+
+  #watchReceipts(): void {
+    const { driver, invariants, cluster } = this.#deps
+    const finished = erasuresIn(invariants.image, 'done', 'expired').filter(([id]) =>
+      this.#programs.ledger.finished(id),
+    )
+    if (finished.length > 0) for (const node of cluster.nodes) this.#check(node)
+    if (!this.#programs.isCalm) this.paths['erasure finished during faults'] += finished.length
+    driver.after(POLL_US, () => this.#watchReceipts())
+  }
+
+  #check(node: SimNode): void {
+    const found = this.#returning.has(node.id) ? null : this.#search(node)
+    if (found !== null) this.#deps.driver.fail(new Violation('erased-is-gone', `after the receipt, ${found}`))
+  }
+
+  #search({ id, machine: { storage } }: SimNode): string | null {
+    const { ledger } = this.#programs
+    for (const path of ledger.hasReceipts ? storage.files : [])
+      for (let at = 0, read = Infinity; read > CHUNK_BYTES; at += CHUNK_BYTES) {
+        read = storage.peek(path, at, this.#chunk)
+        const value = ledger.find(this.#chunk.subarray(0, read))
+        if (value !== undefined) return `${path} of ${hostOf(id)} has ${value}`
+      }
+    return null
+  }
+
+  async #complete<T>(invariant: string, work: () => Promise<T>): Promise<T> {
+    const { driver } = this.#deps
+    const results: T[] = []
+    this.#process.run(work).then(
+      (result) => results.push(result),
+      (error: unknown) => driver.fail(new Violation(invariant, errorStack(error))),
+    )
+    await driver.waitUntil(invariant, () => (results.length > 0 ? null : `last error: ${this.#programs.failure}`))
+    return results[0] as T
+  }
+}
