@@ -1,0 +1,27 @@
+// Erases a person from three nodes and a bucket, and searches every file, also after the restore of an earlier restore
+// point. Can also measure the erasure of a large topic. Takes about two minutes.
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { exitWith, program } from '../../harness/program.ts'
+import { searchAfterErasure } from './search.ts'
+import { measureErasure } from './speed.ts'
+
+const cli = program(
+  `npm run e2e -- erasure [options]
+
+  --megabytes N     instead erases 1,000 keys from a topic of this size on one node, and fails unless that takes one
+                    pass and at most doubles a small producer's p99; needs Linux
+  --data DIRECTORY  on the disk to measure (default: the temporary directory)`,
+  { megabytes: null, data: tmpdir() },
+)
+const directory = mkdtempSync(join(cli.values.data, 'millrace-erasure-'))
+process.once('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 10 }))
+mkdirSync(join(directory, 'bucket'))
+const say = (text: string): void => cli.say(text)
+
+await exitWith(
+  cli.values.megabytes === undefined
+    ? searchAfterErasure(directory, say)
+    : measureErasure(directory, cli.whole('megabytes', 1), say),
+)

@@ -1,0 +1,129 @@
+import assert from 'node:assert/strict'
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { type Client, createClient, text } from '@millrace/client'
+import { range } from '../../harness/batches.ts'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { FEW_INTERNAL_PARTITIONS, prepareCluster, replicatedOn } from '../../harness/cluster/local-cluster.ts'
+import { cleanAtSignal } from '../../harness/program.ts'
+import { erase } from './command.ts'
+import { filesWith } from './files.ts'
+
+const ERASED = 'Ada Lovelace'
+const WAIT_MS = 120_000
+const CONFIGS = {
+  plain: {},
+  compacted: { 'cleanup.policy': 'compact' },
+  tiered: { 'remote.storage.enable': 'true', 'local.retention.ms': '1' },
+}
+const TOPICS = Object.keys(CONFIGS)
+const SETTINGS = [
+  ...replicatedOn(3),
+  ...FEW_INTERNAL_PARTITIONS,
+  'remote.log.owner.lease.ms=10000',
+  'remote.log.roll.ms=1000',
+  'remote.log.manager.task.interval.ms=200',
+  'log.retention.check.interval.ms=200',
+  'backup.interval.ms=2000',
+]
+
+/** Erases one person from three nodes and a bucket in `directory`, and searches all files, also after a restore. */
+export async function searchAfterErasure(directory: string, say: (text: string) => void): Promise<boolean> {
+  const bucket = join(directory, 'bucket')
+  const url = pathToFileURL(bucket).href
+  const cluster = await prepareCluster(3, [...SETTINGS, `remote.log.storage.url=${url}`])
+  await using _ = { [Symbol.asyncDispose]: () => cluster.close() }
+  cleanAtSignal(() => cluster.close())
+  await cluster.startAll()
+  const disks = cluster.nodes.map(({ data }) => data)
+  await using client = createClient({ bootstrap: cluster.bootstrap })
+  await fill(client)
+  await waitFor('the tiered segments to leave the disks', WAIT_MS, () =>
+    filesWith(ERASED, disks).some((path) => /tiered-\d\/\d+\.log$/.test(path)) ? null : true,
+  )
+  const kept = (await readAll(client)).filter((line) => !line.includes(ERASED))
+  const { takenAt } = await client.admin.backUpCluster()
+  const before = filesWith(ERASED, [...disks, bucket])
+  for (const kind of ['journal-', 'plain-', 'compacted-', 'remote-log-cache', '.pack'])
+    assert(
+      before.some((path) => path.includes(kind)),
+      `the search finds the person in no file like ${kind}`,
+    )
+  say(`${before.length} files have the person.`)
+
+  say(await erase(cluster.bootstrap, [...TOPICS.flatMap((topic) => ['--topic', topic]), '--prefix', 'ada/']))
+  const check = async (reader: Client): Promise<void> => {
+    assert.deepEqual(filesWith(ERASED, disks), [])
+    assert.deepEqual(await readAll(reader), kept)
+    assert.deepEqual(filesWith(ERASED, disks), [])
+    const objects = filesWith(ERASED, [bucket])
+    assert.deepEqual(
+      objects.filter((path) => !before.includes(path)),
+      [],
+    )
+    say(
+      `No file of a node has the person, and ${objects.length} earlier objects do. ${kept.length} records are unchanged.`,
+    )
+  }
+  await check(client)
+  await client.admin.backUpCluster()
+
+  say('Restoring the point from before the erasure')
+  await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')))
+  for (const disk of disks) rmSync(disk, { recursive: true })
+  await cluster.startAll()
+  await using restored = createClient({ bootstrap: cluster.bootstrap })
+  await restored.admin.restoreCluster(url, { at: takenAt })
+  await check(restored)
+  await waitFor('the receipts of the restored cluster', WAIT_MS, async () => {
+    const finished = (await restored.admin.describeErasures()).filter(({ finishedAt }) => finishedAt !== null)
+    return finished.length === TOPICS.length ? true : null
+  })
+  await check(restored)
+
+  say('Letting the earlier restore points expire')
+  await Promise.all(cluster.nodes.map((node) => node.kill('SIGTERM')))
+  for (const node of cluster.nodes)
+    node.overrides = () => ['backup.retention.ms=1000', 'remote.log.sweep.interval.ms=1000']
+  await cluster.startAll()
+  await waitFor(
+    'the last object with the person to go',
+    WAIT_MS,
+    () => {
+      assert.deepEqual(filesWith(ERASED, [bucket]), [])
+      return true
+    },
+    1_000,
+  )
+  await check(restored)
+  return true
+}
+
+/** Writes with each codec, plainly and in transactions. Keys are unique, so that compaction removes nothing. */
+async function fill(client: Client): Promise<void> {
+  await client.admin.createTopics(Object.entries(CONFIGS).map(([name, configs]) => ({ name, partitions: 2, configs })))
+  let count = 0
+  const records = () =>
+    TOPICS.flatMap((topic) =>
+      range(100).map((at) => {
+        const [key, value] = at % 10 === 0 ? ['ada', ERASED] : [`other-${at}`, 'Grace Hopper']
+        return { topic, key: `${key}/${count++}`, value: `${value} ${count}` }
+      }),
+    )
+  for (const compression of ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const) {
+    await using plain = client.producer({ compression })
+    await using transactional = client.producer({ compression, transactionalId: compression })
+    await plain.sendAll(records())
+    await transactional.transaction((transaction) => transaction.sendAll(records()))
+  }
+}
+
+/** Returns all records except tombstones, with their offsets. */
+async function readAll(client: Client): Promise<string[]> {
+  const lines: string[] = []
+  const consumer = client.consumer({ assign: TOPICS.map((topic) => ({ topic })), until: 'end', key: text, value: text })
+  for await (const { topic, partition, offset, timestamp, key, value } of consumer)
+    if (value !== null) lines.push(`${topic}-${partition}@${offset} ${timestamp} ${key}=${value}`)
+  return lines.toSorted()
+}
