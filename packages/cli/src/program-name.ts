@@ -1,5 +1,5 @@
 const COMMANDS =
-  /\bmillrace (?=(?:server|dev|demo|console|topic|produce|consume|query|group|transaction|health|config|doctor|debug|completion|changes|log|backup|restore|dead-letters|scheduled|scheduler|migrate|cluster|disk|quorum|chaos|connect|connector|registry|schema|streams|user|security|acl|quota|plan|apply|export)\b)/g
+  /\bmillrace (?=(?:server|dev|demo|console|topic|produce|consume|query|group|erase|transaction|health|config|doctor|debug|completion|changes|log|backup|restore|dead-letters|scheduled|scheduler|migrate|cluster|disk|quorum|chaos|connect|connector|registry|schema|streams|user|security|acl|quota|plan|apply|export)\b)/g
 
 /**
  * Rewrites the `millrace` commands in a message as npm scripts if this program was started through npm in a source

@@ -151,7 +151,7 @@ test('a key is erased in all its forms, and from retries, dead letters and sched
   await erase(cluster, ...args)
   expect(await searchNodes(cluster, [1])).toEqual([])
   await cluster.advance('2h')
-  const values = async (topic: string) => (await cluster.records(topic)).map(({ value }) => value).toSorted()
+  const values = async (topic: string) => (await cluster.records(topic)).map(({ value }) => String(value)).toSorted()
   await expect.poll(() => values('people'), WAIT).toEqual([KEPT, KEPT])
   for (const topic of ['dead', retryTopic('sms')]) await expect.poll(() => values(topic), WAIT).toEqual([KEPT, 'a cat'])
 })

@@ -115,11 +115,15 @@ export class Leftovers {
     if (!space.hasSpaceFor(size)) throw new IoError('ENOSPC', path, 'the disk has no room for a copy of the file')
     const file = await fromCallback<File>((done) => disk.open(`${path}.tmp`, 'create', done))
     const write = async (): Promise<void> => {
-      await this.#visit(source, runs, (batch) => file.appendBlocking([batch]))
-      await fromCallback<void>((done) => file.sync(done))
+      try {
+        await this.#visit(source, runs, (batch) => file.appendBlocking([batch]))
+        await fromCallback<void>((done) => file.sync(done))
+      } finally {
+        await fromCallback<void>((done) => file.close(done))
+      }
     }
     try {
-      await write().finally(() => fromCallback<void>((done) => file.close(done)))
+      await write()
       // The indexes have positions of the old file. A log that lacks them rebuilds them.
       if (name.endsWith('.log')) for (const kind of ['index', 'timeindex']) await this.#remove(path.slice(0, -3) + kind)
       await fromCallback<void>((done) => disk.rename(`${path}.tmp`, path, done))

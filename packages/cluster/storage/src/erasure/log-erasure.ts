@@ -98,12 +98,16 @@ export class LogErasure {
       space.wrote(bytes.length)
     })
     const write = async (): Promise<void> => {
-      await this.#visit(segment, (batch) => output.retain(batch, true))
-      output.finish()
-      await fromCallback<void>((done) => file.sync(done))
+      try {
+        await this.#visit(segment, (batch) => output.retain(batch, true))
+        output.finish()
+        await fromCallback<void>((done) => file.sync(done))
+      } finally {
+        await fromCallback<void>((done) => file.close(done))
+      }
     }
     try {
-      await write().finally(() => fromCallback<void>((done) => file.close(done)))
+      await write()
       this.#check(segment)
     } catch (error) {
       // The directory of a closed log may belong to another log by now.

@@ -3,7 +3,7 @@ import type { ConsumedRecord } from '@millrace/client'
 import { assertInvariant } from '../../invariants/assert-invariant.ts'
 
 const VALUE_LETTERS = 12
-const LETTERS = [...'GHIJKLMNOPQRSTUVWXYZ']
+const LETTERS = 'GHIJKLMNOPQRSTUVWXYZ'.split('')
 
 export interface Write {
   readonly person: string
