@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { rmSync } from 'node:fs'
+import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Client, createClient, text } from '@millrace/client'
@@ -7,10 +7,11 @@ import { range } from '../../harness/batches.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { FEW_INTERNAL_PARTITIONS, prepareCluster, replicatedOn } from '../../harness/cluster/local-cluster.ts'
 import { cleanAtSignal } from '../../harness/program.ts'
-import { erase } from './command.ts'
+import { erase, millrace } from './command.ts'
 import { filesWith } from './files.ts'
 
 const ERASED = 'Ada Lovelace'
+const METADATA = '__cluster_metadata'
 const WAIT_MS = 120_000
 const CONFIGS = {
   plain: {},
@@ -29,7 +30,11 @@ const SETTINGS = [
 ]
 
 /** Erases one person from three nodes and a bucket in `directory`, and searches all files, also after a restore. */
-export async function searchAfterErasure(directory: string, say: (text: string) => void): Promise<boolean> {
+export async function searchAfterErasure(
+  directory: string,
+  { isRecovering }: { isRecovering: boolean },
+  say: (text: string) => void,
+): Promise<boolean> {
   const bucket = join(directory, 'bucket')
   const url = pathToFileURL(bucket).href
   const cluster = await prepareCluster(3, [...SETTINGS, `remote.log.storage.url=${url}`])
@@ -51,6 +56,8 @@ export async function searchAfterErasure(directory: string, say: (text: string) 
       `the search finds the person in no file like ${kind}`,
     )
   say(`${before.length} files have the person.`)
+  const olderMetadata = join(directory, 'metadata')
+  if (isRecovering) cpSync(join(cluster.node(1).data, METADATA), olderMetadata, { recursive: true })
 
   say(await erase(cluster.bootstrap, [...TOPICS.flatMap((topic) => ['--topic', topic]), '--prefix', 'ada/']))
   const check = async (reader: Client): Promise<void> => {
@@ -69,12 +76,15 @@ export async function searchAfterErasure(directory: string, say: (text: string) 
   await check(client)
   await client.admin.backUpCluster()
 
-  say('Restoring the point from before the erasure')
   await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')))
-  for (const disk of disks) rmSync(disk, { recursive: true })
+  say(
+    isRecovering ? 'Recovering from a node that has missed the erasure' : 'Restoring the point from before the erasure',
+  )
+  for (const disk of disks.slice(isRecovering ? 1 : 0)) rmSync(disk, { recursive: true })
+  if (isRecovering) await recover(cluster.node(1), olderMetadata)
   await cluster.startAll()
   await using restored = createClient({ bootstrap: cluster.bootstrap })
-  await restored.admin.restoreCluster(url, { at: takenAt })
+  if (!isRecovering) await restored.admin.restoreCluster(url, { at: takenAt })
   await check(restored)
   await waitFor('the receipts of the restored cluster', WAIT_MS, async () => {
     const finished = (await restored.admin.describeErasures()).filter(({ finishedAt }) => finishedAt !== null)
@@ -98,6 +108,12 @@ export async function searchAfterErasure(directory: string, say: (text: string) 
   )
   await check(restored)
   return true
+}
+
+async function recover({ data, configFile }: { data: string; configFile: string }, metadata: string): Promise<void> {
+  rmSync(join(data, METADATA), { recursive: true })
+  cpSync(metadata, join(data, METADATA), { recursive: true })
+  await millrace(['cluster', 'recover', '--yes', '--config', configFile])
 }
 
 /** Writes with each codec, plainly and in transactions. Keys are unique, so that compaction removes nothing. */
