@@ -93,3 +93,42 @@ test('an expired record leaves the journal of an idle broker', async () => {
   for (let day = 0; day < 2; day++) await cluster.advance('1d')
   await expect.poll(() => cluster.advance('2m').then(search), WAIT).toEqual([])
 })
+
+test("a topic that is restored from another cluster's bucket comes without the records", async () => {
+  const site = new Site()
+  const { cluster, kept, before } = await start(site)
+  await erase(cluster, ...ADA)
+  await cluster.close()
+  const other = await site.cluster()
+  expect(await site.restore(other, '--topic', 'local', '--at', before)).toMatchObject({ code: 0 })
+  await expectErased(other, kept, ['local'])
+})
+
+test('an erasure also holds for the backups of an earlier topic with that name, but not for a later one', async () => {
+  const site = new Site()
+  const { cluster, kept, before } = await start(site)
+  const { admin } = cluster.client
+  const recreate = async (): Promise<void> => {
+    await admin.deleteTopics(TOPICS)
+    for (const name of TOPICS) await admin.createTopic({ name })
+  }
+  await recreate()
+  await erase(cluster, ...ADA)
+  await site.restore(cluster, '--topic', 'tiered', '--as', 'earlier', '--at', before)
+  expect(await contents(cluster, 'earlier')).toEqual(kept)
+
+  await recreate()
+  await cluster.send('local', [{ key: 'ada', value: 'again' }])
+  await admin.backUpCluster()
+  await site.restore(cluster, '--topic', 'local', '--as', 'later')
+  expect(await contents(cluster, 'later')).toEqual(['0@0 ada=again'])
+
+  await admin.deleteTopics(TOPICS)
+  for (const topic of TOPICS)
+    expect(await run(['topic', 'undelete', topic, '--at', before, ...connectTo(cluster)])).toMatchObject({ code: 0 })
+  await expectErased(cluster, kept)
+  await cluster.close()
+  const restored = await site.cluster({ properties })
+  await site.report(restored, '--at', before)
+  await expectErased(restored, kept)
+})

@@ -17,22 +17,12 @@ import {
   restoredClusterRecords,
   restoreBlocker,
   type RestoreStep,
-  erasuresIn,
-  type MetadataRecord,
   rowRecord,
 } from '@millrace/metadata'
 import { lacksAuthorizer } from '@millrace/security'
 import type { ClusterRestoreRequest } from '@millrace/protocol'
-import {
-  type Bucket,
-  mapConcurrently,
-  NOTHING_SAVED,
-  ownerName,
-  type RestorePoint,
-  Takeover,
-  damageIn,
-  SavedErasures,
-} from '@millrace/tiering'
+import { type Bucket, mapConcurrently, NOTHING_SAVED, ownerName, type RestorePoint, Takeover } from '@millrace/tiering'
+import { readErasures } from './restore-erasures.ts'
 import { abortHanging } from './restore-fencing.ts'
 import { checkOneHistory, type RestorePlan } from './restore-plan.ts'
 import { planRestore } from './restore-point-plan.ts'
@@ -168,7 +158,10 @@ export class ClusterRestore {
       RECORDS_PER_STEP,
     ))
       await this.send({ records })
-    for (const record of await this.readErasures(plan)) await this.send({ records: [record] })
+    const backup = plan.snapshot.image
+    // This cluster begins each erasure again.
+    for (const [id, erasure] of await readErasures(this.bucket, { known: backup, backup }))
+      await this.send({ records: [rowRecord('erasure', id, erasure)] })
     let done = 0
     for (const topics of topicSteps(plan)) {
       this.context.progress(`creating topics: ${done} of ${plan.topics.length}`)
@@ -185,22 +178,6 @@ export class ClusterRestore {
       return { ...topic, partitions, replicationFactor: created[0]?.replicas.length ?? 0 }
     })
     return { ...plan, topics }
-  }
-
-  /** Returns the erasures whose records the backup may have. This cluster begins each of them again. */
-  private async readErasures({ snapshot }: RestorePlan): Promise<readonly MetadataRecord[]> {
-    const saved = new SavedErasures(this.bucket)
-    const erasures = new Map(erasuresIn(snapshot.image, 'logs', 'tiers', 'backup', 'done'))
-    for (const id of (await saved.list()).filter((one) => !erasures.has(one)))
-      try {
-        erasures.set(id, await saved.get(id))
-      } catch (error) {
-        throw refusal(
-          `An erasure cannot be read, so its records would return: ${damageIn(error)}.`,
-          'Recover the object from an older version. Or delete it, run the restore again, and then repeat the erasure.',
-        )
-      }
-    return Array.from(erasures, ([id, erasure]) => rowRecord('erasure', id, erasure))
   }
 
   /**

@@ -2,6 +2,7 @@ import { IoError, MillraceError, OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, type Uu
 import type { BrokerContext, BrokerTiering, Replica } from '@millrace/broker'
 import { topicSource } from '@millrace/metadata'
 import { isTransactional, splitBatches } from '@millrace/records'
+import { Eraser } from '@millrace/storage'
 import {
   type Bucket,
   type DamagedRange,
@@ -23,6 +24,7 @@ import {
   keepsOpenTransactions,
   type Uncommitted,
 } from './restore-committed.ts'
+import { readErasures } from './restore-erasures.ts'
 import { fenceClients, isSettled } from './restore-fencing.ts'
 import { LogWriter, offsetGap } from './restore-log-writer.ts'
 import { describeDamage, logName, tieredPartition } from './restore-points.ts'
@@ -95,6 +97,8 @@ export class RestoreWorker {
   /** The replicas whose producer state has been recovered from the remote tier, as far as possible. */
   private readonly inherited = new WeakSet<Replica>()
   private point: RestorePoint | null = null
+  /** The erasures of a copied topic that this cluster does not have, such as those of another cluster. */
+  private eraser = new Eraser([])
   private isBusy = false
 
   constructor({ broker, tiering }: TieringNode, bucket: Bucket, task: RestoreTask) {
@@ -166,8 +170,22 @@ export class RestoreWorker {
 
   private async open(): Promise<RestorePoint> {
     const listed = (await listPoints(this.bucket)).find(({ key }) => key === this.task.point)
-    if (listed !== undefined) return openPoint(this.bucket, listed)
-    throw new MillraceError('REQUEST_REFUSED', `${this.bucket.url} does not have ${this.task.point}.`)
+    if (listed === undefined)
+      throw new MillraceError('REQUEST_REFUSED', `${this.bucket.url} does not have ${this.task.point}.`)
+    const point = await openPoint(this.bucket, listed)
+    if (this.task.kind !== 'copy') return point
+    const { image } = this.broker
+    const erasures = [...(await readErasures(this.bucket, { known: image, backup: point.image }))]
+    const missing = erasures.filter(
+      ([id, { topicId }]) => topicId === this.task.sourceId && !image.table('erasure').has(id),
+    )
+    this.eraser = new Eraser(missing.map(([, erasure]) => erasure))
+    return point
+  }
+
+  private withoutErased(log: SavedLog, bytes: Uint8Array): Uint8Array[] {
+    const batches = this.broker.erasures.filter(log, splitBatches(bytes))
+    return batches.map((batch) => this.eraser.tryErase(log.partition, batch) ?? batch)
   }
 
   /**
@@ -313,7 +331,7 @@ export class RestoreWorker {
       this.status.steps++
       this.status.bytes += batches.length
       await this.pace(log, batches.length)
-      await writer.write(this.broker.erasures.filter(log, splitBatches(batches)).map(committedOnly(aborted)))
+      await writer.write(this.withoutErased(log, batches).map(committedOnly(aborted)))
     }
   }
 
@@ -345,7 +363,7 @@ export class RestoreWorker {
     for await (const { log, batches } of this.read(point, [...rests.keys()])) {
       const target = rests.get(log)
       this.status.bytes += batches.length
-      if (target !== undefined) yield { ...target, batches: this.broker.erasures.filter(log, splitBatches(batches)) }
+      if (target !== undefined) yield { ...target, batches: this.withoutErased(log, batches) }
     }
   }
 

@@ -3,10 +3,11 @@
 // interrupted attempt.
 import { ErrorCode, isoTime, MillraceError, namedCommand, scheduleTarget } from '@millrace/base'
 import type { UndeleteReport } from '@millrace/client'
-import { partitionIdKey, type RestoredTopic, topicIncarnation, topicSource } from '@millrace/metadata'
+import { partitionIdKey, type RestoredTopic, rowRecord, topicIncarnation, topicSource } from '@millrace/metadata'
 import type { UndeleteRequest } from '@millrace/protocol'
 import { mirrorSource } from '@millrace/settings'
 import { mapConcurrently, type SavedLog } from '@millrace/tiering'
+import { readErasures } from '../restore/restore-erasures.ts'
 import { totalBytes } from '../restore/restore-points.ts'
 import { sendStep } from '../restore/restore-steps.ts'
 import { runTask } from '../restore/restore-tasks.ts'
@@ -35,6 +36,9 @@ export async function undeleteTopic(
   if (request.dryRun) return new Undeletion(context, plan, await readHistory(context, plan, ids)).report(facts)
   if (!image.topics.has(topic.id)) {
     context.progress(`creating topic ${topic.name}`)
+    for (const [id, erasure] of await readErasures(context.bucket, { known: image, backup: point.image }))
+      if (ids.get(erasure.topic) === erasure.topicId && !image.table('erasure').has(id))
+        await sendStep(controller, { ...step, step: 'topic', records: [rowRecord('erasure', id, erasure)] })
     await sendStep(controller, { ...step, step: 'undelete', topics: plan.topics })
     onCreated(point.takenMs)
   }
