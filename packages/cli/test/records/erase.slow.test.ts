@@ -171,3 +171,39 @@ test('the audit log and the metadata name no key, and some topics are refused', 
   await expect(client.admin.erase({ topic: 'people', prefixes: [''] })).rejects.toThrow('empty prefix')
   await expect(client.admin.erase({ topic: 'none', keys: ['a'] })).rejects.toThrow('does not exist')
 })
+
+test('a key that is mistyped, or saved with more on its line, does not pass for erased', async () => {
+  await using cluster = await start(1)
+  const from = (list: string) => ['erase', '--yes', '--topic', 'people', '--keys-from', write(list, 'keys.txt')]
+  for (const line of ['ada ', '\tada', 'ada\u00A0', '\u200Bada', 'a\0d\0a', 'ada\tLovelace'])
+    expect(await millrace(cluster, ...from(`bob\n${line}\n`))).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining('keys.txt, line 2'),
+    })
+  expect(await cluster.client.admin.describeErasures()).toEqual([])
+  const { stderr } = await millrace(cluster, ...from('customer\r\n"ada"\r\n \r\ngrace,\r\n'), '--prefix', 'bo')
+  expect(stderr).toMatch(/No record has 3 of the 4 keys and prefixes: line 1, line 4 and --prefix no\. 1\./)
+  expect(await contents(cluster, 'people')).toEqual([`0@1 grace=${KEPT}`])
+  await cluster.send('people', [{ key: 'ada ', value: ERASED }])
+  expect((await millrace(cluster, ...from('"ada "'))).stderr).not.toContain('No record')
+  expect(await contents(cluster, 'people')).toEqual([`0@1 grace=${KEPT}`])
+})
+
+test('a queue goes on when the jobs that its worker holds are erased', async () => {
+  await using cluster = await start(1)
+  await cluster.send('people', [{ key: 'ada', value: ERASED }])
+  const [seen, erased] = [[] as unknown[], Promise.withResolvers<void>()]
+  const queue = cluster.client.queue({ group: 'mail', topics: ['people'], from: 'earliest', value: text })
+  const running = queue.run({ concurrency: 9, retry: { attempts: 3, delayMs: 1 } }, async ({ value }) => {
+    seen.push(value)
+    if (value === ERASED) await erased.promise.then(() => Promise.reject(new Error('no address')))
+  })
+  await expect.poll(() => seen, WAIT).toHaveLength(4)
+  await erase(cluster, ...ADA)
+  erased.resolve()
+  await cluster.send('people', [{ key: 'bob', value: 'last' }])
+  await expect.poll(() => cluster.client.admin.shareGroups.offsets('mail'), WAIT).toMatchObject([{ offset: 5 }])
+  await queue.close()
+  await running
+  expect(seen.slice(4)).toEqual(['last'])
+})

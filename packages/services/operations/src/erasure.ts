@@ -51,6 +51,8 @@ export interface ErasurePlan {
   readonly erasures: readonly PlannedErasure[]
   /** The retry and dead letter topics of groups that this user may not read, and that are not known to be related. */
   readonly unchecked: readonly string[]
+  /** The request's keys and prefixes that no record has. They may be mistyped. */
+  readonly unmatched: ReadonlySet<Uint8Array>
 }
 
 type Target = Pick<ErasureSelection, 'topic' | 'keyHeader' | 'headers'>
@@ -82,14 +84,17 @@ export async function planErasure(client: Client, request: ErasureRequest): Prom
     ].filter(({ topic }) => existing.has(topic))
   const erasures: PlannedErasure[] = []
   const unchecked = new Set<string>()
+  const unmatched = new Set([...request.keys, ...request.prefixes])
   for (const origin of request.topics) {
-    for (const target of withCompanions({ topic: origin })) erasures.push(await search(client, target, request))
+    for (const target of withCompanions({ topic: origin }))
+      erasures.push(await search(client, target, request, unmatched))
     const headers = Object.fromEntries(ORIGIN_HEADERS.map((name) => [name, origin]))
     const related = new Set([...request.deadLetterTopics, ...(await topicsOfReaders(client, origin))])
     for (const topic of new Set([...ofGroups, ...related]))
       try {
         const found: Search[] = []
-        for (const target of withCompanions({ topic, headers })) found.push(await search(client, target, request))
+        for (const target of withCompanions({ topic, headers }))
+          found.push(await search(client, target, request, unmatched))
         // A group may have been deleted, and have left its dead letters behind.
         if (related.has(topic) || found.some(({ hasOrigin }) => hasOrigin)) erasures.push(...found)
       } catch (error) {
@@ -97,7 +102,7 @@ export async function planErasure(client: Client, request: ErasureRequest): Prom
         unchecked.add(topic)
       }
   }
-  return { erasures, unchecked: [...unchecked] }
+  return { erasures, unchecked: [...unchecked], unmatched }
 }
 
 /** The names of the retry and dead letter topics of the groups that read a topic. They need not exist. */
@@ -120,11 +125,16 @@ interface Search extends PlannedErasure {
   readonly hasOrigin: boolean
 }
 
-async function search(client: Client, target: Target, request: ErasureRequest): Promise<Search> {
+/** Also removes the keys and prefixes that it finds from `unmatched`. */
+async function search(
+  client: Client,
+  target: Target,
+  request: ErasureRequest,
+  unmatched: Set<Uint8Array>,
+): Promise<Search> {
   const { topic } = target
   const forms = new Map(request.keys.map((key) => [latin1(key), key]))
-  const starts = request.prefixes.map(latin1)
-  const [wanted, textStarts] = [new Set(request.keys.map(utf8).map(meaningOf)), request.prefixes.map(utf8)]
+  const [byBytes, byMeaning] = [finder(request, latin1), finder(request, utf8, meaningOf)]
   const counts = { read: 0, records: 0, undecodable: 0, hasOrigin: false }
   const consumer = client.consumer({
     assign: [{ topic }],
@@ -141,11 +151,10 @@ async function search(client: Client, target: Target, request: ErasureRequest): 
     for (const [at, { key, value }] of records.entries()) {
       const [bytes, text] = [latin1(key), decoded?.[at]]
       const meaning = text === undefined || text instanceof Error ? null : meaningOf(text ?? utf8(key))
-      const isSelected = forms.has(bytes) || starts.some((start) => bytes.startsWith(start))
-      const isOtherForm =
-        !isSelected &&
-        meaning !== null &&
-        (wanted.has(meaning) || textStarts.some((start) => meaning.startsWith(start)))
+      const [exact, meant] = [byBytes(bytes), meaning === null ? [] : byMeaning(meaning)]
+      const isSelected = exact.length > 0 || forms.has(bytes)
+      const isOtherForm = !isSelected && meant.length > 0
+      for (const item of [...exact, ...meant]) unmatched.delete(item)
       if (isOtherForm) forms.set(bytes, Uint8Array.from(key))
       if ((isSelected || isOtherForm) && value !== null) counts.records++
       if (!isSelected && text instanceof Error) counts.undecodable++
@@ -161,6 +170,20 @@ async function search(client: Client, target: Target, request: ErasureRequest): 
     undecodable,
     hasOrigin,
   }
+}
+
+/** Returns a function that finds the request's keys and prefixes which match a text. */
+function finder(
+  { keys, prefixes }: ErasureRequest,
+  toText: (bytes: Uint8Array) => string,
+  normalize = (text: string): string => text,
+): (text: string) => readonly Uint8Array[] {
+  const whole = Map.groupBy(keys, (key) => normalize(toText(key)))
+  const starts = prefixes.map((prefix) => ({ prefix, start: toText(prefix) }))
+  return (text) => [
+    ...(whole.get(text) ?? []),
+    ...starts.filter(({ start }) => text.startsWith(start)).map(({ prefix }) => prefix),
+  ]
 }
 
 /** Divides keys and prefixes among as many erasures as they need. */

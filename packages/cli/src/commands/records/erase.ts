@@ -23,6 +23,12 @@ interface EraseFlags extends ClusterOptions, ConfirmOptions, RegistryOptions {
   readonly status?: true | readonly string[]
 }
 
+/** `places` says where the user has given each key and prefix, so that no message needs to repeat one. */
+type Request = ErasureRequest & { readonly places: ReadonlyMap<Uint8Array, string> }
+
+/** What editors and spreadsheets add to a key without showing it. */
+const INVISIBLE = /^[\s\p{Cf}]|[\s\p{Cf}]$|\p{Cc}/u
+const LISTED_PLACES = 20
 const POLL_MS = 300
 const PROGRESS = { loggedMs: 10_000 }
 
@@ -34,7 +40,7 @@ export async function erase(flags: EraseFlags): Promise<void> {
     const plan = flags.exact === true ? exactPlan(request) : await searchTopics(client, request)
     const selections = plan.erasures.flatMap((erasure) => erasure.selections)
     for (const selection of selections) await client.admin.erase(selection, { validateOnly: true })
-    for (const warning of warningsOf(plan)) note(warning)
+    for (const warning of warningsOf(plan, request)) note(warning)
     const effects = (): string[] =>
       plan.erasures.map(({ topic, records }) =>
         flags.exact === true
@@ -55,21 +61,38 @@ export async function erase(flags: EraseFlags): Promise<void> {
   })
 }
 
-async function readRequest(flags: EraseFlags): Promise<ErasureRequest> {
-  const { topic: topics = [], key = [], prefix = [], keysFrom, hex = false } = flags
-  const listed = keysFrom === undefined ? [] : textLines(readText(keysFrom, 'Check the path after --keys-from.'))
-  const toBytes = (text: string): Uint8Array => {
+async function readRequest(flags: EraseFlags): Promise<Request> {
+  const { topic: topics = [], key = [], prefix = [], hex = false } = flags
+  const places = new Map<Uint8Array, string>()
+  const toBytes = ([text, place]: readonly [string, string]): Uint8Array => {
+    if (text === '') throw new UsageError(`${place} is empty.`, 'Check the variable that should hold it.')
     if (hex && !/^([\da-f]{2})*$/i.test(text))
-      throw new UsageError('--hex: a key or prefix is not hexadecimal.', 'Write two digits for each byte, as in 00ff.')
-    return Buffer.from(text, hex ? 'hex' : 'utf8')
+      throw new UsageError(`--hex: ${place} is not hexadecimal.`, 'Write two digits for each byte, as in 00ff.')
+    const bytes = Buffer.from(text, hex ? 'hex' : 'utf8')
+    places.set(bytes, place)
+    return bytes
   }
-  const keys = [...new Set([...key, ...listed.filter((line) => line !== '')])].map(toBytes)
-  if (topics.length === 0 || keys.length + prefix.length === 0)
+  const numbered = (texts: readonly string[], option: string): [string, string][] =>
+    texts.map((text, at) => [text, `${option} no. ${at + 1}`])
+  const keys = Array.from(new Map([...numbered(key, '--key'), ...readKeys(flags)]), toBytes)
+  const prefixes = numbered(prefix, '--prefix').map(toBytes)
+  if (topics.length === 0 || places.size === 0)
     throw new UsageError('Specify --topic, and --key, --prefix or --keys-from.', 'To list erasures, use --status.')
-  if (prefix.includes('') || key.includes(''))
-    throw new UsageError('A key or prefix is empty.', 'Check the variable that should hold it.')
-  const request = { topics, deadLetterTopics: flags.deadLetterTopic ?? [], keys, prefixes: prefix.map(toBytes) }
+  const request = { topics, deadLetterTopics: flags.deadLetterTopic ?? [], keys, prefixes, places }
   return hex || flags.exact === true ? request : { ...request, decodeKeys: await openKeyDecoder(flags) }
+}
+
+/** Returns the keys of `--keys-from`, each with its line. */
+function readKeys({ keysFrom: path, exact }: EraseFlags): [key: string, place: string][] {
+  if (path === undefined) return []
+  return textLines(readText(path, 'Check the path after --keys-from.')).flatMap((line, at): [string, string][] => {
+    if (line.trim() === '') return []
+    if (!INVISIBLE.test(line)) return [[line, `line ${at + 1}`]]
+    throw new UsageError(
+      `${path}, line ${at + 1} has a space at one end, a tab or an invisible character, so its key is unclear.`,
+      `Remove it. If it belongs to the key, ${exact === true ? 'use --hex' : 'write the key as a JSON string'}.`,
+    )
+  })
 }
 
 async function openKeyDecoder(flags: RegistryOptions): Promise<NonNullable<ErasureRequest['decodeKeys']>> {
@@ -92,7 +115,7 @@ function exactPlan({ topics, keys, prefixes }: ErasureRequest): ErasurePlan {
     records: 0,
     undecodable: 0,
   }))
-  return { erasures, unchecked: [] }
+  return { erasures, unchecked: [], unmatched: new Set() }
 }
 
 async function searchTopics(client: Client, request: ErasureRequest): Promise<ErasurePlan> {
@@ -102,8 +125,15 @@ async function searchTopics(client: Client, request: ErasureRequest): Promise<Er
   return planErasure(client, { ...request, onProgress }).finally(() => line.clear())
 }
 
-function warningsOf({ erasures, unchecked }: ErasurePlan): string[] {
+function warningsOf({ erasures, unchecked, unmatched }: ErasurePlan, { places }: Request): string[] {
+  const missing = [...places].filter(([item]) => unmatched.has(item)).map(([, place]) => place)
+  const more = missing.length > LISTED_PLACES ? [`${countText(missing.length - LISTED_PLACES)} more`] : []
+  const listed = listText([...missing.slice(0, LISTED_PLACES), ...more])
+  const count = `${countText(missing.length)} of the ${countText(places.size)} keys and prefixes`
   return [
+    ...(missing.length === 0
+      ? []
+      : [`No record has ${count}: ${listed}. Check their spelling. Binary keys need --hex.`]),
     ...unchecked.map((topic) => `Topic ${topic} is not covered, because this user may not read it.`),
     ...erasures
       .filter(({ undecodable }) => undecodable > 0)
