@@ -114,6 +114,7 @@ export {
   erasureRefusal,
   erasuresIn,
   type ErasureStage,
+  mayErase,
   reachedStage,
   uncleanBrokers,
   uncleanTiers,

@@ -70,6 +70,7 @@ export class Integrity implements BrokerIntegrity {
       directories.list.map((directory) => [directory, new Scrubber(env, { directory, slots, repairs, intervalMs })]),
     )
     this.verifications = new Verifications(env, {
+      image,
       slots,
       repairs,
       checked: (directory, log, beganMs) => this.scrubbers.get(directory)?.checked(log, beganMs),

@@ -1,6 +1,7 @@
 import type { IoError } from '@millrace/base'
+import { type ClusterImage, mayErase } from '@millrace/metadata'
 import { DIGEST_RANGES, digestWidth } from '@millrace/protocol'
-import { baseOffset, crc32c, isGap, lastOffsetDelta, recordCount } from '@millrace/records'
+import { baseOffset, crc32c, isGap, lastOffsetDelta, leaderEpoch, recordCount } from '@millrace/records'
 import type { Damage, LogIntegrity, PartitionLog, Scrubbed, ScrubOptions } from '@millrace/storage'
 import type { BrokerEnv } from '../env.ts'
 import type { BrokerReplica } from '../replicas/replica.ts'
@@ -24,6 +25,7 @@ export interface ComparedRange {
 }
 
 export interface VerificationDeps {
+  readonly image: ClusterImage
   readonly slots: ReplicaSlots
   readonly repairs: Repairs
 }
@@ -49,6 +51,8 @@ export class Verification {
   private readonly range: ComparedRange
   private readonly endOffset: number
   private readonly repairedBefore: number
+  /** False while the cluster may have brokers of a release without erasures, which digest every batch's CRC. */
+  private readonly mayErase: boolean
   private next = 0
   private failingSinceUs: number | null = null
   /** Once a repair has failed, the verification reads on, and waits for all other repairs together. */
@@ -62,6 +66,7 @@ export class Verification {
     this.log = log
     this.integrity = directory.logs.integrity(log)
     this.range = range
+    this.mayErase = mayErase(deps.image)
     this.digestedEnd = range.from
     this.endOffset = log.endOffset
     this.repairedBefore = deps.repairs.countRepaired(log)
@@ -148,9 +153,11 @@ export class Verification {
       // Gaps are left out, because replicas may split them at different offsets.
       if (digests === null || offset < this.digestedEnd || offset >= range.below || isGap(bytes, at)) return
       const index = Math.floor((offset - range.from) / digestWidth(range))
-      // Releases may compress the rest of an erased batch differently, so only its number of records is compared.
-      const isThinned = recordCount(bytes, at) <= lastOffsetDelta(bytes, at)
-      const identity = isThinned ? offset + recordCount(bytes, at) : crc32c(bytes, at, at + IDENTITY_BYTES)
+      // Releases may compress the rest of an erased batch differently, so its CRC is not compared.
+      const isThinned = this.mayErase && recordCount(bytes, at) <= lastOffsetDelta(bytes, at)
+      const identity = isThinned
+        ? offset + (leaderEpoch(bytes, at) << 16) + recordCount(bytes, at)
+        : crc32c(bytes, at, at + IDENTITY_BYTES)
       digests[index] = (digests[index] as number) + identity
       this.digestedEnd = offset + 1
     },

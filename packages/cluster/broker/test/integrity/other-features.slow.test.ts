@@ -1,5 +1,7 @@
 // Tests repairs and retired logs together with tiered storage, disk moves and changes of topics.
 import { overrideLimits, ZERO_UUID } from '@millrace/base'
+import { OLDEST_LEVEL } from '@millrace/metadata'
+import { assembleBatch, crc32c, encodeBatch, recordsSection } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
 import { TIERED, UploadingCluster } from '../tiering/uploading-cluster.ts'
 
@@ -129,4 +131,21 @@ describe('the log of a removed replica, while the remaining one cannot be repair
     await cluster.reaches(() => integrityOf(cluster, 2).retiredLogs === 0)
     expect(integrityOf(cluster, 1).damagedSegments).toBe(0)
   })
+})
+
+it('gives a thinned batch the digest of the previous release until the upgrade is finalized', async () => {
+  const cluster = await UploadingCluster.with({}, { replicas: [1] })
+  const { produced, machine } = cluster.named(1, 't')
+  const { integrity, image } = cluster.broker(1).context
+  // As in the mirror of a compacted topic.
+  const whole = encodeBatch([{ key: null, value: null, timestamp: 1, headers: [] }], { baseOffset: 0 })
+  const records = { section: recordsSection(whole, 0), recordCount: 1, lastOffsetDelta: 1 }
+  const times = { baseTimestamp: 1, maxTimestamp: 1 }
+  const options = { baseOffset: 0, leaderEpoch: machine.leaderEpoch }
+  const batch = assembleBatch({ ...records, ...times }, records.section, options)
+  expect(await cluster.answer((done) => produced.append(batch, -1, done))).toBe(0)
+  const request = { topic: 't', id: 'v', partitions: [{ partition: 0, from: 0, below: 2 }] }
+  Object.assign(image, { finalizedLevel: OLDEST_LEVEL })
+  await cluster.reaches(() => integrity.verify(request).partitions[0]?.isDone === true)
+  expect(integrity.verify(request).partitions[0]?.digests[0]).toBe(crc32c(batch, 0, 21) | 0)
 })

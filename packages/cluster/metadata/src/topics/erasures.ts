@@ -33,6 +33,10 @@ const MAX_ERASURES = 10_000
 const MAX_ENTRIES = 250_000
 const BEGUN: ErasureProgress = { stage: 'logs', brokers: [], tiers: [], point: null, finishedMs: -1 }
 
+export function mayErase(image: Pick<ClusterImage, 'finalizedLevel'>): boolean {
+  return metadataLevel(image) >= ERASURE_LEVEL
+}
+
 export function erasureProgress(image: Pick<ClusterImage, 'table'>, id: Uuid): ErasureProgress {
   return (image.table('erasureProgress').get(id) as ErasureProgress | undefined) ?? BEGUN
 }
@@ -44,7 +48,7 @@ export function erasuresIn(image: Pick<ClusterImage, 'table'>, ...stages: Erasur
 
 /** Returns why keys cannot be erased from a topic, or null if they can. */
 export function erasureRefusal(image: ClusterImage, topic: string): string | null {
-  if (metadataLevel(image) < ERASURE_LEVEL) return 'erasure needs a finished upgrade: run "millrace cluster finalize"'
+  if (!mayErase(image)) return 'erasure needs a finished upgrade: run "millrace cluster finalize"'
   if (isInternalTopic(topic) || topic === SCHEMAS_TOPIC) return `${topic} is an internal topic`
   if (isBeingCopied(image, topic) || topicClosure(image, topic) !== null)
     return `topic ${topic} is a mirror, or is being restored or deleted; erase after its promotion or restore`
@@ -85,8 +89,7 @@ export function beginErasure({ state }: MachineContext, request: RequestOf<'begi
     const recorded = state.table('erasure').get(id)
     if (recorded?.topicId === erasure.topicId) return { records: [], response: succeeded }
     if (recorded !== undefined) throw new Rejected(ErrorCode.INVALID_REQUEST, 'another erasure has this ID')
-    if (isFromBucket && metadataLevel(state) >= ERASURE_LEVEL)
-      return { records: [rowRecord('erasure', id, erasure)], response: succeeded }
+    if (isFromBucket && mayErase(state)) return { records: [rowRecord('erasure', id, erasure)], response: succeeded }
     checkErasure(state, erasure)
     return { records: [...makeRoom(state, erasure), rowRecord('erasure', id, erasure)], response: succeeded }
   } catch (error) {
