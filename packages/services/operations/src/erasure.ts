@@ -85,16 +85,15 @@ export async function planErasure(client: Client, request: ErasureRequest): Prom
   const erasures: PlannedErasure[] = []
   const unchecked = new Set<string>()
   const unmatched = new Set([...request.keys, ...request.prefixes])
+  const wanted = { ...request, unmatched }
   for (const origin of request.topics) {
-    for (const target of withCompanions({ topic: origin }))
-      erasures.push(await search(client, target, request, unmatched))
+    for (const target of withCompanions({ topic: origin })) erasures.push(await search(client, target, wanted))
     const headers = Object.fromEntries(ORIGIN_HEADERS.map((name) => [name, origin]))
     const related = new Set([...request.deadLetterTopics, ...(await topicsOfReaders(client, origin))])
     for (const topic of new Set([...ofGroups, ...related]))
       try {
         const found: Search[] = []
-        for (const target of withCompanions({ topic, headers }))
-          found.push(await search(client, target, request, unmatched))
+        for (const target of withCompanions({ topic, headers })) found.push(await search(client, target, wanted))
         // A group may have been deleted, and have left its dead letters behind.
         if (related.has(topic) || found.some(({ hasOrigin }) => hasOrigin)) erasures.push(...found)
       } catch (error) {
@@ -129,8 +128,7 @@ interface Search extends PlannedErasure {
 async function search(
   client: Client,
   target: Target,
-  request: ErasureRequest,
-  unmatched: Set<Uint8Array>,
+  request: ErasureRequest & { readonly unmatched: Set<Uint8Array> },
 ): Promise<Search> {
   const { topic } = target
   const forms = new Map(request.keys.map((key) => [latin1(key), key]))
@@ -154,7 +152,7 @@ async function search(
       const [exact, meant] = [byBytes(bytes), meaning === null ? [] : byMeaning(meaning)]
       const isSelected = exact.length > 0 || forms.has(bytes)
       const isOtherForm = !isSelected && meant.length > 0
-      for (const item of [...exact, ...meant]) unmatched.delete(item)
+      for (const item of [...exact, ...meant]) request.unmatched.delete(item)
       if (isOtherForm) forms.set(bytes, Uint8Array.from(key))
       if ((isSelected || isOtherForm) && value !== null) counts.records++
       if (!isSelected && text instanceof Error) counts.undecodable++

@@ -24,7 +24,7 @@ interface EraseFlags extends ClusterOptions, ConfirmOptions, RegistryOptions {
 }
 
 /** `places` says where the user has given each key and prefix, so that no message needs to repeat one. */
-type Request = ErasureRequest & { readonly places: ReadonlyMap<Uint8Array, string> }
+type PlacedRequest = ErasureRequest & { readonly places: ReadonlyMap<Uint8Array, string> }
 
 /** What editors and spreadsheets add to a key without showing it. */
 const INVISIBLE = /^[\s\p{Cf}]|[\s\p{Cf}]$|\p{Cc}/u
@@ -61,7 +61,7 @@ export async function erase(flags: EraseFlags): Promise<void> {
   })
 }
 
-async function readRequest(flags: EraseFlags): Promise<Request> {
+async function readRequest(flags: EraseFlags): Promise<PlacedRequest> {
   const { topic: topics = [], key = [], prefix = [], hex = false } = flags
   const places = new Map<Uint8Array, string>()
   const toBytes = ([text, place]: readonly [string, string]): Uint8Array => {
@@ -125,7 +125,7 @@ async function searchTopics(client: Client, request: ErasureRequest): Promise<Er
   return planErasure(client, { ...request, onProgress }).finally(() => line.clear())
 }
 
-function warningsOf({ erasures, unchecked, unmatched }: ErasurePlan, { places }: Request): string[] {
+function warningsOf({ erasures, unchecked, unmatched }: ErasurePlan, { places }: PlacedRequest): string[] {
   const missing = [...places].filter(([item]) => unmatched.has(item)).map(([, place]) => place)
   const more = missing.length > LISTED_PLACES ? [`${countText(missing.length - LISTED_PLACES)} more`] : []
   const listed = listText([...missing.slice(0, LISTED_PLACES), ...more])
