@@ -180,6 +180,7 @@ test('a key that is mistyped, or saved with more on its line, does not pass for 
       code: 2,
       stderr: expect.stringContaining('keys.txt, line 2'),
     })
+  expect((await millrace(cluster, ...from('\n'))).stderr).toContain('keys.txt has no keys')
   expect(await cluster.client.admin.describeErasures()).toEqual([])
   const { stderr } = await millrace(cluster, ...from('customer\r\n"ada"\r\n \r\ngrace,\r\n'), '--prefix', 'bo')
   expect(stderr).toMatch(/No record has 3 of the 4 keys and prefixes: line 1, line 4 and --prefix no\. 1\./)

@@ -76,6 +76,8 @@ async function readRequest(flags: EraseFlags): Promise<PlacedRequest> {
     texts.map((text, at) => [text, `${option} no. ${at + 1}`])
   const keys = Array.from(new Map([...numbered(key, '--key'), ...readKeys(flags)]), toBytes)
   const prefixes = numbered(prefix, '--prefix').map(toBytes)
+  if (places.size === 0 && flags.keysFrom !== undefined)
+    throw new UsageError(`${flags.keysFrom} has no keys.`, 'Write one key on each line.')
   if (topics.length === 0 || places.size === 0)
     throw new UsageError('Specify --topic, and --key, --prefix or --keys-from.', 'To list erasures, use --status.')
   const request = { topics, deadLetterTopics: flags.deadLetterTopic ?? [], keys, prefixes, places }
