@@ -8,7 +8,7 @@ export type {
   StreamOptions,
   TableOptions,
 } from './api/app.ts'
-export { aggregator, avg, collect, count, max, min, sum } from './api/aggregates.ts'
+export { aggregator, avg, bigintSum, collect, count, decimalSum, max, min, sum } from './api/aggregates.ts'
 export type { Aggregate, Aggregates, Reversible, ReversibleAggregates } from './api/aggregates.ts'
 export type { AsOfOptions, GlobalJoinOptions, StreamJoinOptions, TableJoinOptions } from './api/joins.ts'
 export type { ExpiringState, ProcessOptions } from './api/process.ts'
@@ -17,6 +17,8 @@ export type { AsyncOptions, PredictOptions } from './api/async.ts'
 export type { StateOptions } from './api/table-steps.ts'
 export type { ForeignKeyOptions } from './api/joins.ts'
 export type { EmitOptions, Replaces, WindowOptions, WindowResult } from './api/window.ts'
+export { decimal } from './decimal.ts'
+export type { DecimalArithmetic, DecimalValue } from './decimal.ts'
 export { testDriver } from './driver/test-driver.ts'
 export type { TestDriver, TestDriverOptions, TestStore, TestTopic } from './driver/test-driver.ts'
 export type { Duration } from './duration.ts'

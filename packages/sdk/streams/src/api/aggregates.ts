@@ -1,5 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import { type Format, json } from '@millrace/client'
+import { decimal, type DecimalValue, isExactInteger } from '../decimal.ts'
 import { decodeTyped, encodeTyped } from '../json/typed-json.ts'
 import { latin1 } from '../task/keys.ts'
 import { WriterSchemas } from '../task/writer-schemas.ts'
@@ -78,6 +79,38 @@ export function sum<V>(of: (value: V) => number | null | undefined): Reversible<
   })
 }
 
+/**
+ * The exact sum of decimals, as a string without trailing zeros, such as `'12.5'`. It ignores null and undefined. A
+ * number with more than 15 digits fails, because it may have been rounded.
+ */
+export function decimalSum<V>(of: (value: V) => DecimalValue | null | undefined): Reversible<V, string, string> {
+  const { add, subtract } = decimal
+  return overTerms((value: V) => add(of(value) ?? 0, 0), {
+    kind: 'decimalSum',
+    start: () => '0',
+    add,
+    remove: subtract,
+    merge: add,
+  })
+}
+
+/** The exact sum of integers of any size, which can be numbers or bigints. It ignores null and undefined. */
+export function bigintSum<V>(of: (value: V) => bigint | number | null | undefined): Reversible<V, bigint, bigint> {
+  return overTerms((value: V) => toBigInt(of(value) ?? 0n), {
+    kind: 'bigintSum',
+    start: () => 0n,
+    add: (total, term) => total + term,
+    remove: (total, term) => total - term,
+    merge: (a, b) => a + b,
+  })
+}
+
+function toBigInt(value: unknown): bigint {
+  if (typeof value === 'bigint' || (typeof value === 'number' && isExactInteger(value))) return BigInt(value)
+  const given = typeof value === 'number' ? String(value) : `a value of the type ${typeof value}`
+  throw new TypeError(`bigintSum needs an exact integer, not ${given}. For fractions and strings, use decimalSum.`)
+}
+
 type Mean = { readonly sum: number; readonly n: number }
 
 /** The mean; null without values. */
@@ -142,7 +175,7 @@ function checkValue<T>(aggregate: string, value: T | null | undefined, other = '
   if (typeof value === 'number' ? Number.isFinite(value) : typeof value === other) return value
   if (typeof value === 'bigint' && other !== 'number') return value
   if (typeof value === 'bigint')
-    throw new TypeError(`${aggregate} would round ${value}. Convert it with Number() to accept that.`)
+    throw new TypeError(`${aggregate} would round ${value}. Use bigintSum, or convert it with Number() to accept that.`)
   const expected = other === 'number' ? 'a number' : `a number or a ${other}`
   throw new TypeError(`${aggregate} needs ${expected}, not ${typeof value === 'object' ? 'an object' : String(value)}`)
 }
@@ -183,7 +216,7 @@ export type AnyAggregates = Readonly<Record<string, Aggregate<unknown, unknown>>
 export type States = Readonly<Record<string, unknown>>
 
 /**
- * The contribution ("term") of one value to each `sum`, `avg` and `collect`, keyed by aggregate name. A table
+ * The contribution ("term") of one value to each sum, `avg` and `collect`, keyed by aggregate name. A table
  * aggregation stores the terms, so that it can later subtract exactly what it added, even if a new application version
  * computes them differently.
  */
@@ -200,7 +233,7 @@ export interface CombinedAggregate<V> {
   readonly removes: boolean
   start(): States
   /**
-   * A function that returns a value's contribution to each aggregate (see `Terms`). Null if there is no `sum`, `avg` or
+   * A function that returns a value's contribution to each aggregate (see `Terms`). Null if there is no sum, `avg` or
    * `collect`.
    */
   readonly terms: ((value: V) => Terms) | null

@@ -1,6 +1,6 @@
 import type { Description, NodeDescription } from './describe.ts'
 
-const COMMUTATIVE: ReadonlySet<string> = new Set(['count', 'sum', 'avg', 'min', 'max'])
+const COMMUTATIVE: ReadonlySet<string> = new Set(['count', 'sum', 'decimalSum', 'bigintSum', 'avg', 'min', 'max'])
 
 /** Traces what the state of each step is computed from. */
 export class Lineage {
