@@ -16,7 +16,7 @@ export type { GlobalTable, GroupedTable, OutputOptions, Stream, Table, Windowed,
 export type { AsyncOptions, PredictOptions } from './api/async.ts'
 export type { StateOptions } from './api/table-steps.ts'
 export type { ForeignKeyOptions } from './api/joins.ts'
-export type { EmitOptions, Replaces, WindowOptions, WindowResult } from './api/window.ts'
+export type { EmitOptions, Replaces, WindowOptions, WindowResult, WindowSize } from './api/window.ts'
 export { decimal } from './decimal.ts'
 export type { DecimalArithmetic, DecimalValue } from './decimal.ts'
 export { testDriver } from './driver/test-driver.ts'

@@ -2,16 +2,19 @@ import { type argument, durationLiteral, MillraceError } from '@millrace/base'
 import { any, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, durationMs, positiveMs } from '../duration.ts'
 import type { Settings, StepNode } from '../graph/node.ts'
+import { type CalendarOptions, CalendarWindows, UNIT_MS } from '../steps/calendar-windows.ts'
 import { type Emit, fixedWindows, windowQueryResult, type WindowStep } from '../steps/fixed-windows.ts'
-import { DAY_MS } from '../steps/local-days.ts'
 import { type Session, SessionOperator } from '../steps/session-windows.ts'
 import { type Slide, SlidingOperator } from '../steps/sliding-windows.ts'
-import { DayWindows, evenWindows } from '../steps/window-bounds.ts'
+import { evenWindows } from '../steps/window-bounds.ts'
 import { plainKeys, windowKeys } from '../task/keys.ts'
 import type { StoreSpec } from '../task/store.ts'
 import { timerStore } from '../task/timers.ts'
 import { type AnyAggregates, combine, type States, statesFormat } from './aggregates.ts'
 import type { Builder, Origin } from './builder.ts'
+
+/** A duration, or a number of calendar months: `'1mo'`. */
+export type WindowSize = Duration | `${number}mo`
 
 interface Lateness {
   /** The grace period: how long after its end a window still accepts records. Default: 0. */
@@ -25,8 +28,8 @@ interface Aligned extends Lateness {
    */
   readonly align?: Date | number
   /**
-   * A time zone, such as `Europe/Berlin`. Windows of whole days start at midnight in this zone, even across daylight
-   * saving changes. Default: UTC.
+   * A time zone, such as `Europe/Berlin`. Windows of whole hours, days or months follow its clocks, even across
+   * daylight saving changes. Default: UTC.
    */
   readonly zone?: string
 }
@@ -35,13 +38,13 @@ interface Aligned extends Lateness {
 export type WindowOptions =
   | (Aligned & {
       /** The size of consecutive windows that do not overlap. */
-      readonly tumbling: Duration
+      readonly tumbling: WindowSize
     })
   | (Aligned & {
       /** The size of windows that start at intervals of `every`. A record can be in several. */
-      readonly hopping: Duration
+      readonly hopping: WindowSize
       /** The time between the starts of two hopping windows. */
-      readonly every: Duration
+      readonly every: WindowSize
     })
   | (Lateness & {
       /**
@@ -178,46 +181,69 @@ function windowKind(name: string, options: WindowOptions): WindowKind {
 }
 
 function fixedKind(name: string, options: FixedOptions): Pick<WindowKind, 'settings' | 'create'> {
-  const sizeMs =
-    'tumbling' in options ? positiveMs(options.tumbling, 'tumbling') : positiveMs(options.hopping, 'hopping')
-  const everyMs = 'every' in options ? positiveMs(options.every, 'every') : sizeMs
-  if (everyMs > sizeMs)
+  const size = 'tumbling' in options ? toLength(options.tumbling, 'tumbling') : toLength(options.hopping, 'hopping')
+  const every = 'every' in options ? toLength(options.every, 'every') : size
+  if (every.isMonths !== size.isMonths)
     throw invalid(
-      `step ${name}: windows of ${durationLiteral(sizeMs)} every ${durationLiteral(everyMs)} would skip records`,
+      `step ${name}: windows of ${size.text} cannot start every ${every.text}`,
+      "Give both in months, as in { hopping: '3mo', every: '1mo' }, or neither.",
+    )
+  if (every.ms > size.ms)
+    throw invalid(
+      `step ${name}: windows of ${size.text} every ${every.text} would skip records`,
       'Set `every` to at most the window size.',
     )
   const alignMs = Number(options.align ?? 0)
-  if (!Number.isSafeInteger(alignMs))
+  if (!Number.isSafeInteger(alignMs) || Number.isNaN(new Date(alignMs).getTime()))
     throw invalid(`step ${name}: align must be a timestamp`, 'Pass a Date or milliseconds since 1970.')
-  const size = durationLiteral(sizeMs)
-  const lengths: Settings = everyMs === sizeMs ? { tumbling: size } : { hopping: size, every: durationLiteral(everyMs) }
-  if (options.zone !== undefined) {
-    const alignment = options.align === undefined ? null : alignMs
-    const bounds = dayWindows(name, options.zone, { sizeMs, everyMs, alignMs: alignment })
-    const settings = { ...lengths, zone: options.zone, ...(alignment === null ? {} : { align: alignment }) }
-    return { settings, create: (step) => fixedWindows(step, bounds) }
-  }
-  return {
-    settings: alignMs % everyMs === 0 ? lengths : { ...lengths, align: alignMs },
-    create: (step) => fixedWindows(step, evenWindows(sizeMs, everyMs, alignMs)),
-  }
+  const lengths: Settings = every.ms === size.ms ? { tumbling: size.text } : { hopping: size.text, every: every.text }
+  if (options.zone === undefined && !size.isMonths)
+    return {
+      settings: alignMs % every.ms === 0 ? lengths : { ...lengths, align: alignMs },
+      create: (step) => fixedWindows(step, evenWindows(size.ms, every.ms, alignMs)),
+    }
+  const { zone = 'UTC' } = options
+  const isAligned = options.align !== undefined
+  const bounds = calendarWindows(name, { ...inUnits(name, size, every), zone, ...(isAligned && { alignMs }) })
+  const settings = { ...lengths, zone, ...(isAligned && { align: alignMs }) }
+  return { settings, create: (step) => fixedWindows(step, bounds) }
 }
 
-function dayWindows(
-  name: string,
-  zone: string,
-  { sizeMs, everyMs, alignMs }: { readonly sizeMs: number; readonly everyMs: number; readonly alignMs: number | null },
-): DayWindows {
-  if (sizeMs % DAY_MS !== 0 || everyMs % DAY_MS !== 0)
+/** The size of windows, or the distance between them. For months, `ms` is their mean length. */
+interface Length {
+  readonly ms: number
+  readonly isMonths: boolean
+  readonly text: string
+}
+
+function toLength(given: WindowSize, what: string): Length {
+  if (typeof given === 'string' && given.endsWith('mo')) {
+    if (/^[1-9]\d{0,3}mo$/.test(given)) return { ms: parseInt(given) * UNIT_MS.months, isMonths: true, text: given }
+    throw invalid(`${what} must be from 1 to 9999 whole months, not ${JSON.stringify(given)}`, "Use a size such as '1mo'.")
+  }
+  const ms = positiveMs(given as Duration, what)
+  return { ms, isMonths: false, text: durationLiteral(ms) }
+}
+
+function inUnits(name: string, size: Length, every: Length): Pick<CalendarOptions, 'unit' | 'size' | 'every'> {
+  const isDays = size.ms % UNIT_MS.days === 0 && every.ms % UNIT_MS.days === 0
+  const unit = size.isMonths ? 'months' : isDays ? 'days' : 'hours'
+  // Where the clocks skip an hour, two hopping windows of hours would have the same start or end.
+  if (unit === 'hours' && (size.ms % UNIT_MS.hours !== 0 || every.ms !== size.ms))
     throw invalid(
-      `step ${name}: windows with a zone must span whole days`,
-      "Use a size such as '1d' or '7d', or remove `zone`: `align` shifts the start of shorter windows.",
+      `step ${name}: windows with a zone must span whole hours, and hopping ones whole days`,
+      "Use a size such as '6h', '1d' or '1mo', or remove `zone`: `align` shifts the start of other windows.",
     )
+  return { unit, size: size.ms / UNIT_MS[unit], every: every.ms / UNIT_MS[unit] }
+}
+
+function calendarWindows(name: string, options: CalendarOptions): CalendarWindows {
   try {
-    return new DayWindows(sizeMs, everyMs, { zone, alignMs })
-  } catch {
+    return new CalendarWindows(options)
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error
     throw invalid(
-      `step ${name}: unknown time zone ${JSON.stringify(zone)}`,
+      `step ${name}: unknown time zone ${JSON.stringify(options.zone)}`,
       "Use a name of the IANA database, such as 'Europe/Berlin'.",
     )
   }

@@ -1,8 +1,9 @@
+/// <reference lib="esnext.temporal" />
 import { json } from '@millrace/client'
 import { count, type Stream, streams, testDriver, type WindowOptions } from '@millrace/streams'
 import { assert, constantFrom, integer, property } from 'fast-check'
-import { expect, it } from 'vitest'
-import { DayWindows } from '../../src/steps/window-bounds.ts'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { CalendarWindows } from '../../src/steps/calendar-windows.ts'
 
 const HOUR = 3_600_000
 const DAY = 24 * HOUR
@@ -21,17 +22,19 @@ const ZONES = [
   'UTC',
 ]
 
-function dateIn(zone: string): (time: number) => string {
-  const format = new Intl.DateTimeFormat('en-CA', { timeZone: zone, dateStyle: 'short' })
-  return (time) => format.format(time)
-}
+const FIELDS = {
+  months: { year: 'numeric', month: 'numeric' },
+  days: { dateStyle: 'short' },
+  hours: { day: 'numeric', hour: 'numeric' },
+} as const
 
-it('a one-day window covers exactly one calendar date', async () => {
+it.each(['months', 'days', 'hours'] as const)('a window covers exactly one of the local %s', async (unit) => {
   const since = Date.UTC(1990, 0, 1)
   await assert(
     property(constantFrom(...ZONES), integer({ min: since, max: since + 45 * 365 * DAY }), (zone, time) => {
-      const bounds = new DayWindows(DAY, DAY, { zone, alignMs: null })
-      const date = dateIn(zone)
+      const bounds = new CalendarWindows({ zone, unit, size: 1, every: 1 })
+      const format = new Intl.DateTimeFormat('en-CA', { timeZone: zone, ...FIELDS[unit] })
+      const date = (at: number): string => format.format(at)
       const start = bounds.lastStart(time)
       const end = bounds.endOf(start)
       expect(start).toBeLessThanOrEqual(time)
@@ -46,12 +49,12 @@ it('a one-day window covers exactly one calendar date', async () => {
 })
 
 it.each([
-  ['days', DAY, null],
-  ['weeks that begin with the missing day', 7 * DAY, Date.UTC(2011, 11, 23, 10)],
-  ['weeks that begin with the day after it', 7 * DAY, Date.UTC(2011, 11, 24, 10)],
+  ['days', 1, undefined],
+  ['weeks that begin with the missing day', 7, Date.UTC(2011, 11, 23, 10)],
+  ['weeks that begin with the day after it', 7, Date.UTC(2011, 11, 24, 10)],
 ])('%s have one end where a zone has left out a day', (_, length, alignMs) => {
   // Samoa skipped 30 December 2011.
-  const bounds = new DayWindows(length, length, { zone: 'Pacific/Apia', alignMs })
+  const bounds = new CalendarWindows({ zone: 'Pacific/Apia', unit: 'days', size: length, every: length, alignMs })
   const until = Date.UTC(2012, 0, 20)
   for (let time = Date.UTC(2011, 11, 10); time < until; time += HOUR) {
     const start = bounds.lastStart(time)
@@ -76,7 +79,7 @@ function hoursIn(options: WindowOptions, from: string, to: string): unknown[] {
   const driver = testDriver(app, { now: Date.parse(to) })
   for (let time = Date.parse(from); time < Date.parse(to); time += HOUR)
     driver.topic('in').send({ key: 'a', value: 1, timestamp: time })
-  driver.advance('9d')
+  driver.advance('99d')
   return driver.topic('out').readValues()
 }
 
@@ -114,9 +117,65 @@ it('hopping windows of days overlap', () => {
   ])
 })
 
+it('months have the length of the calendar, in UTC unless they have a zone', () => {
+  expect(hoursIn({ tumbling: '1mo', zone: 'Europe/Berlin' }, '2028-02-01T00:00+01:00', '2028-04-01T00:00+02:00')).toEqual([
+    ['2028-01-31T23:00:00.000Z', '2028-02-29T23:00:00.000Z', 29 * 24],
+    ['2028-02-29T23:00:00.000Z', '2028-03-31T22:00:00.000Z', 31 * 24 - 1],
+  ])
+  expect(hoursIn({ tumbling: '3mo' }, '2025-12-31T23:00Z', '2026-01-01T02:00Z')).toEqual([
+    ['2025-10-01T00:00:00.000Z', '2026-01-01T00:00:00.000Z', 1],
+    ['2026-01-01T00:00:00.000Z', '2026-04-01T00:00:00.000Z', 2],
+  ])
+  expect(hoursIn({ hopping: '2mo', every: '1mo' }, '2026-02-28T00:00Z', '2026-03-01T00:00Z')).toEqual([
+    ['2026-01-01T00:00:00.000Z', '2026-03-01T00:00:00.000Z', 24],
+    ['2026-02-01T00:00:00.000Z', '2026-04-01T00:00:00.000Z', 24],
+  ])
+})
+
+it('months that are aligned to the 31st start on the last day of a shorter month', () => {
+  expect(hoursIn({ tumbling: '1mo', align: new Date('2026-05-31') }, '2026-02-27T23:00Z', '2026-02-28T02:00Z')).toEqual([
+    ['2026-01-31T00:00:00.000Z', '2026-02-28T00:00:00.000Z', 1],
+    ['2026-02-28T00:00:00.000Z', '2026-03-31T00:00:00.000Z', 2],
+  ])
+})
+
+it('hours follow the local clock when it skips or repeats one', () => {
+  const hours = { tumbling: '1h', zone: 'Europe/Berlin' } as const
+  expect(hoursIn(hours, '2026-03-29T01:00+01:00', '2026-03-29T04:00+02:00')).toEqual([
+    ['2026-03-29T00:00:00.000Z', '2026-03-29T01:00:00.000Z', 1],
+    ['2026-03-29T01:00:00.000Z', '2026-03-29T02:00:00.000Z', 1],
+  ])
+  expect(hoursIn(hours, '2026-10-25T02:00+02:00', '2026-10-25T03:00+01:00')).toEqual([
+    ['2026-10-25T00:00:00.000Z', '2026-10-25T02:00:00.000Z', 2],
+  ])
+  expect(hoursIn({ ...hours, tumbling: '3h' }, '2026-03-29T00:00+01:00', '2026-03-29T06:00+02:00')).toEqual([
+    ['2026-03-28T23:00:00.000Z', '2026-03-29T01:00:00.000Z', 2],
+    ['2026-03-29T01:00:00.000Z', '2026-03-29T04:00:00.000Z', 3],
+  ])
+})
+
+it('a timer finds its month after the rules of the zone have moved the end', () => {
+  const bounds = new CalendarWindows({ zone: 'America/Asuncion', unit: 'months', size: 1, every: 1 })
+  const start = bounds.lastStart(Date.UTC(2025, 2, 15))
+  for (const shift of [-HOUR, HOUR]) expect(bounds.startOf(bounds.endOf(start) + shift)).toBe(start)
+})
+
+it('consults the calendar for each month, and not for each record', () => {
+  const convert = vi.spyOn(Temporal.PlainDateTime.prototype, 'toZonedDateTime')
+  onTestFinished(() => convert.mockRestore())
+  hoursIn({ tumbling: '1mo', zone: 'PST' }, '2026-01-15T00:00Z', '2026-03-15T00:00Z')
+  expect(convert.mock.calls.length).toBeGreaterThan(3)
+  expect(convert.mock.calls.length).toBeLessThan(10)
+})
+
 it.each([
   [{ tumbling: '1d', zone: 'Europe/Berlni' }, /unknown time zone "Europe\/Berlni"/],
-  [{ tumbling: '1h', zone: 'Europe/Berlin' }, /must span whole days/],
+  [{ tumbling: '90m', zone: 'Europe/Berlin' }, /must span whole hours/],
+  [{ hopping: '2h', every: '1h', zone: 'Europe/Berlin' }, /hopping ones whole days/],
+  [{ tumbling: '1.5mo' }, /whole months, not "1.5mo"/],
+  [{ tumbling: '0mo' }, /whole months/],
+  [{ hopping: '3mo', every: '7d' }, /cannot start every 7d/],
+  [{ hopping: '1mo', every: '2mo' }, /would skip records/],
   [{ session: '1h', zone: 'Europe/Berlin' } as unknown as WindowOptions, /session windows do not support zone/],
 ] satisfies [WindowOptions, RegExp][])('refuses %o', (options, message) => {
   const input = streams('zones').stream('in', { value: json<number>() }) as Stream<string, number>
