@@ -10,6 +10,7 @@ export type {
 } from './api/app.ts'
 export { aggregator, avg, bigintSum, collect, count, decimalSum, max, min, sum } from './api/aggregates.ts'
 export type { Aggregate, Aggregates, Reversible, ReversibleAggregates } from './api/aggregates.ts'
+export type { DistinctOptions } from './api/distinct.ts'
 export type { AsOfOptions, GlobalJoinOptions, StreamJoinOptions, TableJoinOptions } from './api/joins.ts'
 export type { ExpiringState, ProcessOptions } from './api/process.ts'
 export type { GlobalTable, GroupedTable, OutputOptions, Stream, Table, Windowed, WithLate } from './api/stream.ts'

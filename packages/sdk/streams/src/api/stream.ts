@@ -20,6 +20,7 @@ import {
   withSameKeys,
   type KeyOption,
 } from './builder.ts'
+import { type DistinctOptions, distinctStep } from './distinct.ts'
 import { joinForeignKey } from './foreign-key.ts'
 import {
   type AsOfOptions,
@@ -160,6 +161,20 @@ export class Stream<K, V> {
   repartition(name: string, options: { readonly partitions?: number } = {}): Stream<K, V> {
     checkOptions('stream.repartition', REPARTITION, options)
     return new Stream(this.builder, this.builder.repartition(this.origin, name, options))
+  }
+
+  /**
+   * Drops a record if one with the same key and ID has passed `within` a period of its event time. A record that is too
+   * old to tell is late.
+   */
+  distinct(
+    name: string,
+    idOf: RecordFunction<K, V, string | number | bigint>,
+    options: DistinctOptions,
+  ): Stream<NonNullable<K>, V> & WithLate<K, V> {
+    const call = { name, idOf: idOf as RecordFunction<unknown, unknown, unknown>, options }
+    const origin = distinctStep(this.builder, this.origin, call)
+    return withLate(new Stream(this.builder, origin as Origin<NonNullable<K>, V>), origin)
   }
 
   /** Converts the stream to a table with the latest value of each key. */

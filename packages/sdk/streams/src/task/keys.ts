@@ -42,6 +42,12 @@ export interface PartKey<K = unknown> extends WindowKey<K> {
   readonly part: number
 }
 
+/** The store key of an event's ID. It is encoded as the record key, the ID in UTF-8, and the ID's length in 16 bits. */
+export interface IdKey<K = unknown> {
+  readonly key: K
+  readonly id: string
+}
+
 export function plainKeys<K>(given: Format<K>): KeyCodec<K> {
   const format = SmallJson.for(forState(given))
   return {
@@ -83,6 +89,30 @@ export function partKeys<K>(given: Format<K>): KeyCodec<PartKey<K>> {
       return { key, start: readInt64(bytes, at), part: Buffer.from(bytes).readInt32BE(at + 8) }
     },
     sorted: () => partKeys(sortedFormat(format)),
+    schema: format.readerSchema,
+    recordKey: ({ key }) => key,
+  }
+}
+
+export function idKeys<K>(given: Format<K>): KeyCodec<IdKey<K>> {
+  const format = SmallJson.for(forState(given))
+  return {
+    group: ({ key }) => toKeyId(key, format),
+    id: ({ id }) => id,
+    encode: ({ key, id }, context) => {
+      const [own, length] = [format.encode(key, context), Buffer.byteLength(id)]
+      const bytes = Buffer.allocUnsafe(own.length + length + 2)
+      bytes.set(own)
+      bytes.write(id, own.length)
+      bytes.writeUInt16BE(length, own.length + length)
+      return bytes
+    },
+    decode: (stored, context) => {
+      const [bytes, end] = [Buffer.from(stored), stored.length - 2]
+      const at = end - bytes.readUInt16BE(end)
+      return { key: format.decode(bytes.subarray(0, at), context), id: bytes.toString('utf8', at, end) }
+    },
+    sorted: () => idKeys(sortedFormat(format)),
     schema: format.readerSchema,
     recordKey: ({ key }) => key,
   }

@@ -42,7 +42,7 @@ const ONE_TO_ONE: ReadonlySet<string> = new Set([
   'predict',
 ])
 const STATELESS: ReadonlySet<string> = new Set(['map', 'filter', 'flatMap', 'peek', 'branch', 'keyBy', 'merge'])
-const COUNTING: ReadonlySet<string> = new Set(['aggregate', 'join', 'process'])
+const COUNTING: ReadonlySet<string> = new Set(['aggregate', 'distinct', 'join', 'process'])
 const TABLE_CHANGES: ReadonlySet<string> = new Set([
   'table',
   'aggregate',

@@ -1,7 +1,7 @@
 // The rule for the tombstones of streams. A tombstone has no value, so no function of a step is called for it. It
 // follows the records of its key to the nodes that delete: `to`, `toTable` and the right side of `asOf`. Where it is
 // unknown which key it would delete there, or whether that key has ever arrived, it fails.
-import type { Node, Receive, SinkNode, StepNode } from '../graph/node.ts'
+import type { Input, Node, Receive, SinkNode, StepNode } from '../graph/node.ts'
 import { inputsOf, type SubTopology } from '../graph/topology.ts'
 import type { StepContext } from './step-context.ts'
 
@@ -22,6 +22,7 @@ const EFFECTS: Readonly<Record<string, 'keeps' | 'selects' | 'changes'>> = {
   predict: 'keeps',
   lookup: 'keeps',
   asOf: 'keeps',
+  distinct: 'keeps',
   filter: 'selects',
   branch: 'selects',
   flatMap: 'selects',
@@ -37,11 +38,17 @@ function effectOf(node: Node): (typeof EFFECTS)[string] | undefined {
   return effect !== undefined && node.settings['kind'] === 'inner' ? 'selects' : effect
 }
 
+/** A tombstone is never late. Only a branch can have that name for an output of ordinary records. */
+function carriesTombstones(nodes: readonly Node[], { node, output }: Input): boolean {
+  return output !== 'late' || nodes.some((own) => own.name === node && own.kind === 'step' && own.type === 'branch')
+}
+
 /** Makes tombstones fail at the nodes of an application that would otherwise lose a deletion, or disclose a key. */
 export function withTombstoneRefusals(nodes: readonly Node[]): Node[] {
+  const carries = (input: Input): boolean => carriesTombstones(nodes, input)
   const before = (node: Node): Node[] => {
     const isInternal = node.kind === 'source' && node.role === 'repartition'
-    const names = isInternal ? [`write ${node.topic}`] : inputsOf(node).map((input) => input.node)
+    const names = isInternal ? [`write ${node.topic}`] : inputsOf(node).map((input) => carries(input) && input.node)
     const passing = node.kind === 'step' && node.type === 'asOf' ? names.slice(0, 1) : names
     return nodes.filter(({ name }) => passing.includes(name))
   }
@@ -56,7 +63,7 @@ export function withTombstoneRefusals(nodes: readonly Node[]): Node[] {
     if (node.kind === 'source') return []
     return node.type === 'table' ? node.inputs : node.type === 'asOf' ? node.inputs.slice(1) : []
   })
-  const needed = upstream(nodes.filter(({ name }) => deleting.some((input) => input.node === name)))
+  const needed = upstream(nodes.filter(({ name }) => deleting.some((input) => input.node === name && carries(input))))
   return nodes.map((node) => {
     if (node.kind === 'step') return effectOf(node) === 'changes' && needed.includes(node) ? refusing(node) : node
     if (node.kind === 'source' || !isOutput(node) || node.tombstones !== undefined) return node
@@ -92,7 +99,7 @@ export function tombstoneReceiver(step: StepNode, { nodes }: SubTopology, contex
       if (step.tombstoneRefusal !== undefined) throw new TypeError(step.tombstoneRefusal)
       context.count('withoutValue')
     }
-  const used = nodes.flatMap(inputsOf).filter(({ node }) => node === step.name)
+  const used = nodes.flatMap(inputsOf).filter((input) => input.node === step.name && carriesTombstones(nodes, input))
   const outputs = Array.from(new Set(used.map(({ output }) => output)), (output) => context.output(output))
   return (row) => outputs.forEach((emit) => emit(row))
 }

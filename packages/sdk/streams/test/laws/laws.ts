@@ -71,7 +71,7 @@ function* vanishedRecords(run: Run, { name, data, nodes, keeps = [], within, mak
   const failed = run.refused.filter(({ step }) => nodes.includes(step))
   const keyless = failed.filter(({ record }) => record?.key === null).length
   const counted = {
-    records: keyless + (within ? 0 : sum('withoutPartner')),
+    records: keyless + sum('duplicate') + (within ? 0 : sum('withoutPartner')),
     tombstones: failed.length - keyless + (makesEvents ? sum('withoutValue') : 0),
   }
   for (const what of ['records', 'tombstones'] as const)
@@ -109,6 +109,23 @@ function* uncountedRecords(run: Run, { name, inputs, within }: Flow): Generator<
   // The number is only a lower bound if records share an ID.
   if (new Set(ids).size === ids.length ? gone !== withoutPartner : gone > withoutPartner)
     yield `${name}: ${gone} records have expired without a partner, and ${withoutPartner} are counted`
+}
+
+/** Checks that `distinct` passes no two twins, and drops only a record whose twin it has passed. */
+function* wrongDuplicates(run: Run, { name, inputs, distinctMs }: Flow): Generator<string> {
+  if (distinctMs === undefined) return
+  const events = (flow?: string): Result[] => run.read(`out-${flow}`).filter((row) => row.key !== null && row.value)
+  const [passed, late] = [events(name), new Set(lateIds(run, name))]
+  const twins = ({ key, value, timestamp }: Result): number =>
+    passed.filter(
+      (other) =>
+        other.key === key &&
+        Number(other.value?.x) % 3 === Number(value?.x) % 3 &&
+        Math.abs(other.timestamp - timestamp) <= distinctMs,
+    ).length
+  for (const row of passed) if (twins(row) > 1) yield `${name}: ${row.value?.id} passes with its twin`
+  for (const row of events(inputs[0]?.name))
+    if (twins(row) === 0 && !late.has(row.value?.id)) yield `${name}: ${row.value?.id} is dropped without a twin`
 }
 
 /** Rewrites one side of a join as releases before 0.3 stored it: with mark 1 for matched and for closed records. */
@@ -170,6 +187,7 @@ export const LAWS: Readonly<Record<string, Law>> = {
       yield* vanishedRecords(run, flow)
       yield* lostMatches(run, flow)
       yield* uncountedRecords(run, flow)
+      yield* wrongDuplicates(run, flow)
     }
     for (const { name, isTable } of program.topics) {
       const sent = input.filter(({ topic, key }) => isTable && topic.name === name && key === null).length

@@ -1,6 +1,6 @@
 // The generator of the laws: one entry for each operator of the public API, which draws the operator's options.
 import { json, text } from '@millrace/client'
-import { aggregator, avg, collect, count, max, min, sum, type WindowOptions } from '../../src/index.ts'
+import { aggregator, avg, bigintSum, collect, count, decimalSum, max, min, sum, type WindowOptions } from '../../src/index.ts'
 import {
   check,
   derive,
@@ -12,6 +12,7 @@ import {
   type Value,
   type Values,
 } from './program.ts'
+import { START } from './run.ts'
 
 const MONTH_MS = 30 * 86_400_000
 const TTL = { ttl: ['20s', MONTH_MS] } as const
@@ -50,11 +51,14 @@ function totals(name: string) {
   const add = (state: number, value: Value): number => state + x(value)
   const remove = (state: number, value: Value): number => state - x(value)
   const custom = { kind: 'own', start: () => 0, add, remove, merge: (a: number, b: number) => a + b, result: String }
-  return { n: count<Value>(), total: sum(x), mean: avg(x), custom: { ...aggregator(custom), remove } }
+  const cents = decimalSum((value: Value) => `${x(value)}e-2`)
+  const long = bigintSum((value: Value) => BigInt(x(value)) << 60n)
+  return { n: count<Value>(), total: sum(x), cents, long, mean: avg(x), custom: { ...aggregator(custom), remove } }
 }
 
 function summary(result: { readonly total: number }, { key }: { readonly key: string }): Value {
-  return { ...derive({ id: key + JSON.stringify(result), ref: key, x: result.total }), of: [] }
+  const shown = JSON.stringify(result, (_, part: unknown) => (typeof part === 'bigint' ? `${part}n` : part))
+  return { ...derive({ id: key + shown, ref: key, x: result.total }), of: [] }
 }
 
 function expiring(ttl: unknown): Traits {
@@ -131,6 +135,13 @@ const OPERATORS: Readonly<Record<string, Operator>> = {
     const inputs = [program.stream(), program.stream()] as const
     program.add(name, inputs[0].data.merge(inputs[1].data), inputs, { keeps: inputs })
   },
+  distinct(program, name) {
+    const [input, options] = [program.stream(), { within: 4000, ...program.some({ late: [0, '20s'] }) }]
+    const toId = program.random.pick([String, (x: number) => x, (x: number) => 2n ** 62n + BigInt(x)])
+    const unique = input.data.distinct(name, (value) => toId(check(name, value).x % 3), options)
+    unique.late.to(`late-${name}`, undefined, { key: text })
+    program.add(name, unique, [input], { keeps: [input], distinctMs: options.within })
+  },
   toTable(program, name) {
     const [input, options] = [program.stream(), program.some(TTL)]
     program.add(name, input.data.toTable(name, options), [input], { keeps: [input], ...expiring(options.ttl) })
@@ -142,6 +153,9 @@ const OPERATORS: Readonly<Record<string, Operator>> = {
   },
   tumbling: window((program) => ({ tumbling: '10s', ...program.some({ align: [3000] }) })),
   days: window(() => ({ tumbling: '1d', zone: 'Asia/Kolkata' })),
+  hours: window(() => ({ tumbling: '2h', zone: 'Asia/Kathmandu' })),
+  // A month ends soon after the run has begun, and the next within the time for which a run waits.
+  months: window(() => ({ tumbling: '1mo', zone: 'America/St_Johns', align: START + 15_000 })),
   hopping: window(() => ({ hopping: '10s', every: '5s' })),
   sliding: window(() => ({ sliding: '4s' })),
   session: window(() => ({ session: '4s' })),

@@ -24,6 +24,8 @@ export interface Traits {
   readonly makesEvents?: boolean
   /** The window of a stream-stream join. */
   readonly within?: { readonly before: number; readonly after: number }
+  /** The period within which the step passes one record of each key and `x % 3`. */
+  readonly distinctMs?: number
   /** Whether watermarks or asynchronous calls decide when a result appears. */
   readonly isTimed?: boolean
   /** Whether the results themselves depend on that timing. */

@@ -101,7 +101,7 @@ export class Run {
   /** Sends the input, and waits until all windows have closed. */
   async finish(input: readonly Arrival[]): Promise<this> {
     await this.send(input)
-    await this.advance(8 * DAY_MS)
+    await this.advance(40 * DAY_MS)
     return this
   }
 
