@@ -276,12 +276,15 @@ export function addUser(program: Command): void {
 export function addStreams(program: Command): void {
   const streams = program
     .command('streams')
-    .description('check a new version of a stream application before it is deployed')
+    .description('check a new version of a stream application, or reset an application')
   withCluster(streams.command('check <file>'))
     .description('check that an application is compatible with its stored state; exit code 1 if not')
     .option('--drop-state <step>', 'step whose state may be dropped, as in dropState; may be repeated', collect)
     .addHelpText('after', STREAMS_HELP)
     .action(async (file, options) => (await import('../commands/checks/streams-check.ts')).checkStreams(file, options))
+  withCluster(withConfirmation(streams.command('reset <application>')))
+    .description('delete the state and offsets of a stopped application, so that it processes its inputs again')
+    .action(async (name, options) => (await import('../commands/groups/streams-reset.ts')).resetStreams(name, options))
 }
 
 const STREAMS_HELP = `

@@ -35,6 +35,11 @@ export interface Description {
   readonly schemas?: string
   /** Which task has the state of each key. Set only in the description that a running application stores. */
   readonly placements?: TopicPlacements
+  /**
+   * The event time from which the state is computed, if the application was first started with the option `from`. Set
+   * only in the description that a running application stores.
+   */
+  readonly from?: number
   readonly parts: readonly SubTopologyDescription[]
   readonly globalTables: readonly string[]
   readonly internalTopics: readonly InternalTopic[]
@@ -117,7 +122,7 @@ const CHANGELOG = {
 }
 
 export function describe(topology: Topology): Description {
-  const { name, parts, globals, hasSortedKeys, unsortedTopics, exempt } = topology
+  const { name, parts, globals, hasSortedKeys, unsortedTopics, exempt, from } = topology
   const formats = parts
     .flatMap(({ sinks }) => sinks)
     .flatMap(({ topic, keyFormat }) => (keyFormat === undefined ? [] : [[topic, keyFormat] as const]))
@@ -126,6 +131,7 @@ export function describe(topology: Topology): Description {
     ...(hasSortedKeys === undefined ? {} : { hasSortedKeys }),
     ...(unsortedTopics === undefined ? {} : { unsortedTopics }),
     ...(exempt && { bypassed: exempt }),
+    ...(from === undefined ? {} : { from }),
     ...(formats.length === 0 ? {} : { keyFormats: Object.fromEntries(formats) }),
     parts: parts.map(({ id, name: named, nodes }) => ({
       id,

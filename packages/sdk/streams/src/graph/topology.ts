@@ -37,6 +37,8 @@ export interface Topology {
   readonly bypassed?: readonly Detour[]
   /** The IDs of the detours that all versions of the application bypass, whether or not this one has them. */
   readonly exempt?: readonly string[]
+  /** See `Description.from`. */
+  readonly from?: number | undefined
 }
 
 /**

@@ -40,6 +40,16 @@ export interface RunOptions extends StreamsConnection {
   /** Where to resume if the next records of an input were deleted before they were processed. Default: `fail`. */
   readonly onOutOfRange?: 'fail' | 'earliest' | 'latest'
   /**
+   * The event time from which a new or reset application processes its streams. It is stored, and applies to all later
+   * runs. Tables and the right side of `asOf` are read in full. Default: the beginning.
+   */
+  readonly from?: Date | number
+  /**
+   * With `end`, the worker processes what the inputs hold at its start, emits the windows that have ended by then, and
+   * closes. It must be the only worker. Default: it runs until it is closed.
+   */
+  readonly until?: 'end'
+  /**
    * The names of removed steps whose state may be discarded. If a new application version removes a stateful step that
    * is not listed here, the worker refuses to start.
    */
@@ -113,6 +123,8 @@ export interface RunSettings extends Required<Pick<RunOptions, Defaulted>> {
   readonly clock: { now(): number } | null
   readonly snapshots: { readonly storage: SnapshotStorage; readonly everyMs: number } | null
   readonly deadLetterTopic: string | null
+  readonly from?: number | undefined
+  readonly until?: 'end' | undefined
   readonly commitMs: number
   readonly sessionTimeoutMs: number
   readonly closeTimeoutMs: number
@@ -128,6 +140,8 @@ const RUN = optionNames<RunOptions>(
     commitInterval: any,
     onError: anyOr(optionNames<{ readonly deadLetter: string }>({ deadLetter: any })),
     onOutOfRange: any,
+    from: any,
+    until: argument.optional(argument.oneOf('end')),
     dropState: any,
     keepRows: any,
     strictGuards: argument.optional(argument.flag),
@@ -186,7 +200,14 @@ export function runSettings(world: World, options: RunOptions, application: stri
   if (typeof settings.address !== 'string') throw invalid('address', 'a text', settings.address)
   if (onError !== 'fail' && onError !== 'skip' && typeof onError?.deadLetter !== 'string')
     throw invalid('onError', "fail, skip or { deadLetter: 'topic' }", onError)
-  return { ...settings, deadLetterTopic: typeof onError === 'object' ? onError.deadLetter : null }
+  const range = { from: startTime(options.from, (settings.clock?.now() ?? world.wallMs())), until: options.until }
+  return { ...settings, ...range, deadLetterTopic: typeof onError === 'object' ? onError.deadLetter : null }
+}
+
+function startTime(given: RunOptions['from'], now: number): number | undefined {
+  const from = given instanceof Date ? given.getTime() : given
+  if (from === undefined || (Number.isSafeInteger(from) && from >= 0 && from <= now)) return from
+  throw invalid('from', 'a past time, as a Date or in milliseconds since 1970', given)
 }
 
 /** Validates the options that `app.check` and `app.run` share. Throws `MillraceError` CONFIG_INVALID. */

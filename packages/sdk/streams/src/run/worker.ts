@@ -18,6 +18,8 @@ import type { Plan } from './partitions/counts.ts'
 import { GroupOffsets, groupOffsetsMs } from './partitions/group-offsets.ts'
 import { Placements } from './partitions/placements.ts'
 import { Queries } from './state/queries.ts'
+import { BoundedRun } from './reprocessing/bounded-run.ts'
+import { checkStart, skipToStart } from './reprocessing/start-time.ts'
 import { RemovedTasks } from './versions/removed-tasks.ts'
 import { Rollout } from './versions/rollout.ts'
 import { Standby, Standbys } from './state/standby.ts'
@@ -31,7 +33,7 @@ import {
   type Versions,
   withProposal,
 } from './versions/stored-topology.ts'
-import type { LoopDeps, TaskDeps } from './tasks/task-loop.ts'
+import type { LoopDeps, TaskDeps, TaskLoop } from './tasks/task-loop.ts'
 import { TaskRunner, type TaskStatus } from './tasks/task-runner.ts'
 import { resolveStateDir } from './state/task-state.ts'
 import { checkTableAccess, completeConfigs, liftRetention, prepareTopics, taskIds } from './topics.ts'
@@ -41,7 +43,7 @@ import type { World } from './world.ts'
 
 type WorkerDeps = Omit<TaskDeps, 'global' | 'counts'> &
   Versions &
-  ClientHandle & { readonly counts: Map<string, number>; readonly placements: Placements }
+  ClientHandle & { readonly counts: Map<string, number>; readonly placements: Placements; readonly bound: BoundedRun | undefined }
 
 /** Starts a worker of an application. See `app.run`. */
 export async function startWorker(
@@ -56,12 +58,14 @@ export async function startWorker(
     await checkNames(client, given, settings.log)
     let plan: Plan = { placements: {}, sizes: new Map() }
     let storeSchemas = async (): Promise<void> => {}
-    const versions = await checkTopology(client, given, {
+    const versions = await checkTopology(client, { ...given, from: settings.from }, {
       ...settings,
       prepare: async (topology, stored) => {
+        if (stored !== undefined) checkStart(stored, settings.from)
         storeSchemas = await prepareSchemas(client, topology, 'worker')
         plan = await planPlacements({ client, topology, settings }, stored?.placements)
         await prepareTopics(client, topology, settings, { stored, plan })
+        if (stored === undefined) await skipToStart(client, topology)
       },
     })
     const placements = new Placements({ world, client, topology: versions.topology, settings })
@@ -74,8 +78,10 @@ export async function startWorker(
     await checkTableAccess(client, given, settings.log)
     const directory = resolveStateDir(settings, given.name)
     await world.disk.mkdir(directory)
+    const deps = { ...versions, world, client, release, counts, placements, settings, secret, idleMs }
+    const bound = settings.until && (await BoundedRun.begin(deps))
     const copies = await StateCleaner.open({ world, log: settings.log }, directory)
-    worker = new Worker({ ...versions, world, client, release, counts, placements, settings, secret, idleMs }, copies)
+    worker = new Worker({ ...deps, bound }, copies)
     await worker.join()
     return worker
   } catch (error) {
@@ -173,8 +179,8 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the worker has been closed. Rejects if it stops on an error; if the rejection is unhandled, Node
-   * exits with that error.
+   * Resolves when the worker has been closed, or has reached the end of a run with `until`. Rejects if it stops on an
+   * error; if the rejection is unhandled, Node exits with that error.
    */
   get finished(): Promise<void> {
     return this.ended
@@ -230,6 +236,12 @@ export class Worker implements AsyncDisposable {
     // Use a fresh promise without handlers, so that a later error surfaces as an unhandled rejection instead of being
     // lost.
     this.ended = this.end.promise.then(() => undefined)
+    this.deps.bound
+      ?.completed(() => this.loops)
+      .then(
+        () => this.closing ?? this.close(),
+        (error: Error) => this.fail(error),
+      )
   }
 
   /** Commits what was processed, and hands the tasks over to the other workers. */
@@ -248,7 +260,7 @@ export class Worker implements AsyncDisposable {
   }
 
   private createGroup(): WorkGroup {
-    const { client, topology, settings } = this.deps
+    const { client, topology, settings, bound } = this.deps
     const { members } = this
     return client.workGroup({
       group: topology.name,
@@ -268,6 +280,7 @@ export class Worker implements AsyncDisposable {
           )
         const workers = members.assigned(all, memberId)
         if (all.length === 0 || this.closing !== null) return
+        if (bound !== undefined && workers.length > 1) return this.fail(bound.notAlone(workers.length))
         this.rollout.assigned(workers)
         this.removedTasks.assigned(workers)
         this.standbys.assign(members.standbys(this.standbys.all.map(({ id }) => id)))
@@ -284,6 +297,14 @@ export class Worker implements AsyncDisposable {
   private get changes(): Readonly<Record<string, number>> {
     const used = [...this.standbys.all, ...this.runners.values()].map(({ id, changes }) => [id, changes] as const)
     return { ...this.copies.changes, ...Object.fromEntries(used) }
+  }
+
+  /** The loops of all tasks of the application, or null unless they all run here. */
+  private get loops(): TaskLoop[] | null {
+    const { topology, counts } = this.deps
+    const ids = topology.parts.flatMap((subTopology) => taskIds(subTopology, counts))
+    const loops = ids.flatMap((id) => this.runners.get(id)?.running?.loop ?? [])
+    return loops.length === ids.length ? loops : null
   }
 
   /** The stateful tasks, by name. */
@@ -311,6 +332,7 @@ export class Worker implements AsyncDisposable {
     this.watch.close()
     this.removedTasks.close()
     this.queries.close()
+    this.deps.bound?.close()
     this.closing ??= Promise.all([this.group.close(), this.standbys.close()])
       .then(() => this.globals?.close())
       .then(() => this.copies.close())
@@ -364,9 +386,10 @@ export class Worker implements AsyncDisposable {
 
   /** Tasks share batches and offsets only as long as the placements and the cluster stay the same. */
   private createShared(): NonNullable<LoopDeps['shared']> {
-    const { world, client, topology, placements, settings } = this.deps
+    const { world, client, topology, placements, settings, bound } = this.deps
     return {
-      readers: new SharedReaders({ world, client, tasksOf: (topic, records) => placements.tasksOf(topic, records) }),
+      bound,
+      readers: new SharedReaders({ world, client, bound, tasksOf: (topic, records) => placements.tasksOf(topic, records) }),
       offsets: new GroupOffsets({ world, client, application: topology.name, intervalMs: groupOffsetsMs(settings) }),
     }
   }

@@ -4,6 +4,8 @@ import { assert } from '@millrace/base'
 import type { RecordHeader } from '@millrace/client'
 
 const DAY_MS = 86_400_000
+/** How far an event time can be ahead of the clock without counting as wrong. */
+export const PLAUSIBLE_MS = DAY_MS
 /**
  * An idle input still holds back the watermark if an upstream timer will soon send it a result. "Soon" means within the
  * input's `delayMs` plus this time. Without the limit, a timer that is a month away would stall the other inputs.
@@ -25,7 +27,7 @@ export interface Clock {
  * advance watermarks, expire state or wait for timers.
  */
 export function isPlausible(time: number, realTime: number): boolean {
-  return time <= realTime + DAY_MS
+  return time <= realTime + PLAUSIBLE_MS
 }
 
 /** The default of `message.timestamp.after.max.ms`. */
@@ -142,6 +144,11 @@ export interface PartitionOptions {
   readonly times: ChannelTimes
   /** Whether a timestamp can move the watermark beyond the clock, because a test lets time pass by timestamps. */
   readonly trustsTimestamps?: boolean | undefined
+  /**
+   * Set in a bounded run. An input that is read to its end is idle at once, and its clock stands at this time, up to
+   * which it is known to be complete.
+   */
+  readonly completeUntil?: number | undefined
 }
 
 /** The watermark of a partition of an input topic: the highest event time that its records have reached. */
@@ -160,8 +167,10 @@ export class InputWatermark implements Watermark {
   /** The lag from before the task started, or null once the startup backlog has been read. */
   private backlogLagMs: number | null
   private readonly trustsTimestamps: boolean
+  private readonly completeUntil: number | undefined
 
-  constructor({ idleMs, now, times, trustsTimestamps = false }: PartitionOptions) {
+  constructor({ idleMs, now, times, trustsTimestamps = false, completeUntil }: PartitionOptions) {
+    this.completeUntil = completeUntil
     this.trustsTimestamps = trustsTimestamps
     const [time, idleFrom] = times[''] ?? []
     this.idleMs = idleMs
@@ -193,12 +202,13 @@ export class InputWatermark implements Watermark {
   }
 
   idleClock({ now, realTime }: Clock): number {
+    if (this.completeUntil !== undefined) return Math.min(realTime, this.completeUntil)
     return Math.min(realTime, now - this.lagMs) - this.idleMs
   }
 
   update(clock: Clock, { hasUnread }: { readonly hasUnread: boolean }): void {
     if (!hasUnread) this.backlogLagMs = null
-    this.isIdle = !hasUnread && clock.now >= this.idleAt
+    this.isIdle = !hasUnread && (clock.now >= this.idleAt || this.completeUntil !== undefined)
     this.upcoming = hasUnread ? -Infinity : this.idleClock(clock)
     this.clock = this.isIdle ? this.upcoming : -Infinity
   }
@@ -252,9 +262,11 @@ export class RepartitionWatermark implements Watermark {
   private awaitsWriters = true
   private awaitsMarker = false
   private readonly idleMs: number
+  private readonly maxClock: number
   private readonly writers = new Map<string, Writer>()
 
-  constructor(tasks: readonly string[], delayMs: number, { idleMs, now, times }: PartitionOptions) {
+  constructor(tasks: readonly string[], delayMs: number, { idleMs, now, times, completeUntil }: PartitionOptions) {
+    this.maxClock = (completeUntil ?? Infinity) - delayMs
     this.idleMs = idleMs
     this.delayMs = delayMs
     this.time = restoredTime(times['']?.[0], now)
@@ -309,7 +321,7 @@ export class RepartitionWatermark implements Watermark {
     const all = minimum(
       Array.from(this.writers.values(), ({ time, idleFrom, next, isRestored }) => {
         const isIdle = idleFrom !== null && !(isRestored && this.awaitsWriters)
-        const clock = isIdle ? Math.min(realTime, time + now - idleFrom) : -Infinity
+        const clock = isIdle ? Math.min(realTime, this.maxClock, time + now - idleFrom) : -Infinity
         return { time, isIdle, clock, next, delayMs: this.delayMs }
       }),
     )

@@ -50,17 +50,19 @@ export class Source {
    * such join.
    */
   readonly keepMs: number
+  private readonly from: number
   private readonly partition = { hasUnread: true }
   /** Caches the record that `eventTime` decoded, until `read` consumes it. */
   private head: { readonly record: ConsumedRecord; readonly row: Row | null } | null = null
 
   constructor(node: SourceNode, task: TaskOptions) {
-    const { subTopology, now, idleMs, commitMs = 0, times, writers, merged, trustsTimestamps } = task
+    const { subTopology, now, idleMs, commitMs = 0, times, writers, merged, trustsTimestamps, completeUntil } = task
     // Make the idle timeout cover two commit intervals. A record reaches a repartition topic's readers only when it is
     // committed. With a shorter timeout, the input could be declared idle, and windows closed, while a record is still
     // waiting for that commit.
     const timeoutMs = node.at === 'arrival' ? ARRIVAL_IDLE_MS + 2 * commitMs : Math.max(idleMs, 2 * commitMs)
-    const options = { now, idleMs: timeoutMs, times: times?.[node.name] ?? {}, trustsTimestamps }
+    const options = { now, idleMs: timeoutMs, times: times?.[node.name] ?? {}, trustsTimestamps, completeUntil }
+    this.from = task.from?.get(node.topic) ?? -Infinity
     const value = SmallJson.for(node.value, { keepsTypes: node.role === 'repartition' })
     this.node = { ...node, key: SmallJson.for(node.key, { keepsTypes: false }), value }
     this.keepMs = node.role === 'repartition' ? -Infinity : maxRetention(node, subTopology)
@@ -121,8 +123,8 @@ export class Source {
   }
 
   /**
-   * Decodes a record into a row. Returns null for a marker, or for a tombstone that a stream skips. Format errors are
-   * thrown.
+   * Decodes a record into a row. Returns null for a marker, a tombstone that a stream skips, or an event before
+   * `from`. Format errors are thrown.
    */
   read(record: ConsumedRecord, clock: Clock): Row | null {
     const { now } = clock
@@ -146,6 +148,7 @@ export class Source {
       }
       const hasTime = time > -Infinity && (record.value !== null || (node.role !== 'stream' && row !== null))
       if (hasTime) watermark.record(time, node.at === 'arrival' ? time : record.timestamp, clock, record.partition)
+      if ((node.at === 'arrival' ? record.timestamp : time) < this.from) row = null
     }
     watermark.update(clock, this.partition)
     return row

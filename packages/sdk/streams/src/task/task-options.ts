@@ -96,6 +96,10 @@ export interface TaskOptions {
   readonly checksState?: boolean
   /** See `PartitionOptions.trustsTimestamps`. */
   readonly trustsTimestamps?: boolean
+  /** See `PartitionOptions.completeUntil`. */
+  readonly completeUntil?: number | undefined
+  /** For some input topics, the event time before which their records are left out. */
+  readonly from?: ReadonlyMap<string, number>
   /** For each repartition topic that the sub-topology reads: the ids of the tasks that write to it. */
   readonly writers: Readonly<Record<string, readonly string[]>>
   /** See `StoredVersion.secret`. */

@@ -1,6 +1,11 @@
 /** For each piece of advice that another test follows, the beginning of that test's name. */
 export const FOLLOWED_ELSEWHERE: Readonly<Record<string, string>> = {
   'Write each of these keys to the topic again': 'deletes no row that retention may have removed',
+  'Stop the other workers, and start this run again.': 'a bounded run and a reset are refused until the other workers',
+  'Stop all workers, and repeat the reset.': 'a bounded run and a reset are refused until the other workers',
+  'Grant it, and repeat the reset.': 'a reset changes nothing until its user may delete the group and all topics',
+  'To reprocess from that time': 'starts from a time only after a reset, and keeps leaving out earlier events',
+  'To continue with the state, remove the option from.': 'starts from a time only after a reset, and keeps leaving',
   'To apply deletions': 'a table of the stream applies deletions under another key',
   "To ignore them, set tombstones: 'skip'": 'a tombstone fails in %s only if a later step needs it',
   'Choose the keys whose tombstones': 'an output after %s gets only the tombstones that it asks for',

@@ -7,6 +7,7 @@ import type { Topology } from '../../graph/topology.ts'
 import type { Placements } from '../partitions/placements.ts'
 import { isForeign, unreadPartition } from '../../task/merged-watermark.ts'
 import { OutageWatch, type OutageWatchDeps } from '../outage-watch.ts'
+import type { BoundedRun } from '../reprocessing/bounded-run.ts'
 import type { UpstreamWait } from '../tasks/upstream-wait.ts'
 
 /** The pause after a check of the end offsets. It is longer while an open transaction hides records. */
@@ -18,7 +19,7 @@ export interface InputsDeps extends OutageWatchDeps {
   readonly settings: OutageWatchDeps['settings'] & { readonly log: Logger }
   readonly watch: { readonly outage: Pick<OutageWatch, 'isRecent'> }
   readonly placements?: Pick<Placements, 'check'>
-  readonly shared?: { readonly readers: SharedReaders }
+  readonly shared?: { readonly readers: SharedReaders; readonly bound?: Pick<BoundedRun, 'limit'> | undefined }
   readonly progress?: { readonly topicIds: Readonly<Record<string, string>> }
   readonly upstream?: ReadonlyMap<string, UpstreamWait>
 }
@@ -66,7 +67,8 @@ export class Inputs implements Disposable {
       const check = (records: readonly ConsumedRecord[]) => placements?.check(topic, records)
       const inputs = partitions.map((position) => {
         const feed = (merged && shared?.readers.feed(position, share)) ?? openFeed(client, position)
-        return new Input(feed, position, { ...events, now: () => world.now(), check, order })
+        const limited = shared?.bound?.limit(feed, position) ?? feed
+        return new Input(limited, position, { ...events, now: () => world.now(), check, order })
       })
       return { start, inputs, order }
     })

@@ -5,6 +5,7 @@ import type { Client, ConsumedRecord, TopicPartition } from '@millrace/client'
 import { isPlausible } from '../../task/event-time.ts'
 import type { ForeignRecord } from '../../task/merged-watermark.ts'
 import { coalesce } from '../coalesce.ts'
+import type { BoundedRun } from '../reprocessing/bounded-run.ts'
 import type { World } from '../world.ts'
 import { type Batch, type Feed, type InputPosition, openFeed } from './input.ts'
 import { type Fetched, withSize } from './merge-order.ts'
@@ -22,6 +23,7 @@ export interface SharedReadersDeps {
   /** Returns the task of each record. */
   readonly tasksOf: (topic: string, records: readonly ConsumedRecord[]) => Promise<readonly number[]>
   readonly windowBytes?: number
+  readonly bound?: Pick<BoundedRun, 'endOffsets'> | undefined
 }
 
 interface SharedBatch extends Batch, Fetched {
@@ -77,7 +79,8 @@ export class SharedReaders {
   /** Fetches the end offsets of partitions. The tasks ask at about the same time, and share the request. */
   endOffsets(partitions: readonly TopicPartition[]): Promise<readonly (number | null)[]> {
     const id = partitions.map(({ topic, partition }) => `${topic} ${partition}`).join()
-    const fetch = () => this.deps.client.admin.partitionOffsets(partitions, 'latest')
+    const { client, bound } = this.deps
+    const fetch = () => bound?.endOffsets(partitions) ?? client.admin.partitionOffsets(partitions, 'latest')
     return getOrInsert(this.endChecks, id, () => coalesce(fetch))()
   }
 }

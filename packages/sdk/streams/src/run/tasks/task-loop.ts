@@ -17,6 +17,8 @@ import type { Placements } from '../partitions/placements.ts'
 import { type GroupOffsets, groupOffsetsMs } from '../partitions/group-offsets.ts'
 import type { SharedReaders } from '../input/shared-readers.ts'
 import type { CommitRecord, Outputs } from '../commit/outputs.ts'
+import type { BoundedRun } from '../reprocessing/bounded-run.ts'
+import { startTimes } from '../reprocessing/start-time.ts'
 import { changelogEnds } from '../resume/changelog-ends.ts'
 import { offsetsToCommit, positionText, type Progress } from '../resume/progress.ts'
 import { readSampleKeys } from '../input/sample-keys.ts'
@@ -55,8 +57,8 @@ export interface LoopDeps extends TaskDeps, Pick<InputsDeps, 'watch'> {
   readonly progress: Progress
   /** Whether the task commits once even if its offsets do not change. */
   readonly mustCommit?: boolean
-  /** What the tasks of a worker share for their merged inputs. */
-  readonly shared?: { readonly readers: SharedReaders; readonly offsets: GroupOffsets }
+  /** What the tasks of a worker share for their inputs. */
+  readonly shared?: { readonly readers: SharedReaders; readonly offsets: GroupOffsets; readonly bound?: BoundedRun | undefined }
   readonly gracePeriods: GracePeriodHistory
   /** The limits of the topics that the task writes to. Default: no limits. */
   readonly written?: WrittenTopics
@@ -102,6 +104,8 @@ const CLOCK_MS = 50
  */
 export class TaskLoop implements Disposable {
   readonly counts: LoopCounts = { records: 0, commits: 0, failedRecords: 0 }
+  /** In a bounded run, the offsets at which the task had nothing left to do before its last commit, or else null. */
+  restsAt: readonly InputPosition[] | null = null
   private readonly deps: LoopDeps
   private readonly task: Task
   private readonly inputs: Inputs
@@ -169,6 +173,8 @@ export class TaskLoop implements Disposable {
       merged: new Map(progress.offsets.flatMap(({ topic, merged }) => (merged ? [[topic, merged.starts.length]] : []))),
       gracePeriods: deps.gracePeriods,
       checksState: written.checksState,
+      from: startTimes(topology),
+      completeUntil: deps.shared?.bound?.completeUntil,
       times: progress.times,
       adopting: progress.adopting,
     })
@@ -217,8 +223,12 @@ export class TaskLoop implements Disposable {
     try {
       while (!ending.aborted) {
         this.advance()
+        const rest = this.deps.shared?.bound && this.isAtRest ? inputs.offsets.flatMap(eachPartition) : null
         const isBusy = await this.process()
-        if (this.isDue) await this.commit({ mayProcess: true })
+        if (this.isDue) {
+          await this.commit({ mayProcess: true })
+          this.restsAt = rest
+        }
         await this.pause({ isBusy, ms: this.pauseMs })
       }
       if (!dropped.aborted) await this.commit()
@@ -309,6 +319,11 @@ export class TaskLoop implements Disposable {
 
   private get wallClock(): number {
     return this.deps.settings.clock?.now() ?? this.deps.world.wallMs()
+  }
+
+  private get isAtRest(): boolean {
+    const { hasDue, jobs, pending } = this.task
+    return !hasDue && jobs.isFinished && pending.isSettled && this.inputs.unread.length === 0
   }
 
   private get isDue(): boolean {

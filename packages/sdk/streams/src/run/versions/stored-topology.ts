@@ -178,7 +178,8 @@ export async function compareWithStored(client: Client, given: Topology): Promis
   const before = stored?.description
   const isSorted = before === undefined || before.hasSortedKeys === true
   const routed = bypassDetours(given, before)
-  const topology = withNames({ ...routed, ...(isSorted && withSortedKeys(routed, before)) }, before)
+  const { from } = before ?? given
+  const topology = withNames({ ...routed, ...(isSorted && withSortedKeys(routed, before)), from }, before)
   const description = withGracePeriods(describe(topology), before)
   const isSame =
     JSON.stringify(before?.parts) === JSON.stringify(description.parts) &&

@@ -1,0 +1,104 @@
+import { ErrorCode, listText, MillraceError, pluralize } from '@millrace/base'
+import { type Client, KafkaError, type TopicListing } from '@millrace/client'
+import type { StoredVersion } from '../../graph/history.ts'
+import { Lineage } from '../../graph/lineage.ts'
+import { lateTopic, topologyTopic } from '../../graph/topology.ts'
+import { processedTopic } from '../resume/processed-offsets.ts'
+import { findTopics } from '../topics.ts'
+import { storedVersion } from '../versions/stored-topology.ts'
+
+/** What a reset of an application deletes, and what it leaves. */
+export interface ResetPlan {
+  readonly application: string
+  /** The internal topics to delete, in that order. The group is deleted before them. */
+  readonly topics: readonly string[]
+  /** The topic of the late records, and those that are named like internal topics but may belong to others. */
+  readonly kept: readonly string[]
+  /** The topics that the application will read again, and those to which it will write again. */
+  readonly inputs: readonly string[]
+  readonly outputs: readonly string[]
+}
+
+const INTERNAL = /-(changelog|repartition)$/
+
+/**
+ * Finds what a reset of an application deletes, and changes nothing. Rejects with `MillraceError` if there is no such
+ * application, if one of its workers runs, or if the user may not delete one of its topics.
+ */
+export async function planReset(client: Client, application: string): Promise<ResetPlan> {
+  const own = [processedTopic(application).name, topologyTopic(application)]
+  if ((await findTopics(client, [topologyTopic(application)])).length === 0)
+    throw new MillraceError(
+      'REQUEST_REFUSED',
+      `The streams application ${application} does not exist: it has never run on this cluster, or not since its reset.`,
+    )
+  await checkStopped(client, application)
+  const stored = await storedVersion(client, application)
+  const { internalTopics = [], parts = [] } = stored?.description ?? {}
+  const current = internalTopics.map(({ name }) => name)
+  const listed = await client.admin.listTopics({ authorizedOperations: true })
+  const names = listed.map(({ name }) => name)
+  const others = names.filter((name) => name.startsWith(`${application}-`) && INTERNAL.test(name))
+  const wanted = [...current, ...(stored ? others.filter((name) => isOfDroppedStep(name, stored, names)) : []), ...own]
+  // Unlike the list, this rejects for a topic that the user may not see.
+  const existing = new Set((await findTopics(client, wanted)).map(({ name }) => name))
+  const topics = [...new Set(wanted)].filter((name) => existing.has(name))
+  checkMayDelete(listed.filter(({ name }) => existing.has(name)))
+  const written = parts.flatMap(({ nodes }) => nodes.flatMap(({ type, topic }) => (type === 'write' && topic) || []))
+  const isPublic = (topic: string): boolean => !current.includes(topic)
+  return {
+    application,
+    topics,
+    kept: names.filter((name) => name === lateTopic(application) || (others.includes(name) && !existing.has(name))),
+    inputs: stored ? new Lineage(stored.description).topics.filter(isPublic) : [],
+    outputs: [...new Set(written)].filter(isPublic),
+  }
+}
+
+/**
+ * Deletes the group and the internal topics of an application, so that it starts over with empty state. Local state and
+ * snapshots name the topics by their IDs, so no worker uses them again. After a failure, plan and reset once more.
+ */
+export async function resetApplication(client: Client, { application, topics }: ResetPlan): Promise<void> {
+  const { admin } = client
+  // The broker refuses this while a worker runs, or without the permission. Nothing is lost until then.
+  await admin.groups.delete(application).catch((error: unknown) => {
+    if (!(error instanceof KafkaError && error.code === ErrorCode.GROUP_ID_NOT_FOUND)) throw error
+  })
+  // The topology goes last, because a second attempt finds the other topics by it.
+  for (const topic of topics) {
+    await checkStopped(client, application)
+    await admin.deleteTopic(topic)
+  }
+}
+
+async function checkStopped({ admin }: Client, application: string): Promise<void> {
+  const [group] = await admin.groups.describe([application])
+  if (group === undefined || group.members.length === 0) return
+  const workers = pluralize(group.members.length, 'running worker')
+  throw new MillraceError('REQUEST_REFUSED', `${application} cannot be reset, because it has ${workers}.`, {
+    fix: 'Stop all workers, and repeat the reset. A worker that has crashed counts until its session timeout.',
+  })
+}
+
+/** Half a reset would leave an application that can neither continue nor start over. */
+function checkMayDelete(topics: readonly TopicListing[]): void {
+  const denied = topics.filter(({ authorizedOperations }) => authorizedOperations?.includes('delete') === false)
+  if (denied.length === 0) return
+  const names = listText(denied.map(({ name }) => name))
+  throw new MillraceError('REQUEST_REFUSED', `The reset needs the operation delete on ${names}.`, {
+    fix: 'Grant it, and repeat the reset.',
+  })
+}
+
+/**
+ * Whether a topic was left by a step that an earlier version had. Only the step's name is recorded, so the topic must
+ * not fit the name of another application too.
+ */
+function isOfDroppedStep(topic: string, { description, history }: StoredVersion, all: readonly string[]): boolean {
+  const { application } = description
+  const prefixes = Array.from(topic.matchAll(/-/g), ({ index }) => topic.slice(0, index))
+  if (prefixes.some((other) => other !== application && all.includes(topologyTopic(other)))) return false
+  const isOfStep = (step: string): boolean => prefixes.includes(`${application}-${step}`)
+  return Object.hasOwn(history.readers, topic) || Object.keys(history.dropped).some(isOfStep)
+}

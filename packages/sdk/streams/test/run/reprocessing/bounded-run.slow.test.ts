@@ -1,0 +1,197 @@
+import { AuthorizationError, createClient, json } from '@millrace/client'
+import { type App, count, planReset, resetApplication, type RunOptions, streams } from '@millrace/streams'
+import type { TestCluster } from '@millrace/testing'
+import { readdir } from 'node:fs/promises'
+import { expect, it } from 'vitest'
+import { startCluster, startWorker, stateFolder } from '../workers.ts'
+
+const DAY = 86_400_000
+const TODAY = Math.floor(Date.now() / DAY) * DAY
+const KEPT = { configs: { 'retention.ms': '-1' } }
+
+/** An event of some days ago, which can have been written later. */
+function event(daysAgo: number, { key = 'a', writtenDaysAgo = daysAgo } = {}) {
+  return { key, value: String(TODAY - daysAgo * DAY), timestamp: TODAY - writtenDaysAgo * DAY }
+}
+
+/** Counts by day. With its idle timeout, only a bounded run closes the last window within a test. */
+function daily(step = 'daily', name = 'app'): App {
+  const app = streams(name, { idle: '10m' })
+  app
+    .stream('in', { value: json<number>(), at: (time) => time })
+    .keyBy((_, { key }) => `${key}`)
+    .window({ tumbling: '1d', late: '2d' })
+    .aggregate(step, { n: count() }, { emit: 'onClose' })
+    .map(({ key, start, n }) => `${key} ${(TODAY - start) / DAY}: ${n}`)
+    .to('out')
+  return app
+}
+
+/** Runs an application to its end, and returns the results that it has added. */
+async function runToEnd(cluster: TestCluster, app: App, options: Partial<RunOptions> = {}): Promise<string[]> {
+  const read = () => cluster.records('out', { value: json<string>() })
+  const before = (await read()).length
+  await using worker = await startWorker(cluster, app, { stateDir: await stateFolder(), until: 'end', ...options })
+  await worker.finished
+  return (await read())
+    .slice(before)
+    .map(({ value }) => `${value}`)
+    .toSorted()
+}
+
+async function reset({ client }: TestCluster): Promise<void> {
+  await resetApplication(client, await planReset(client, 'app'))
+}
+
+it('emits the windows that have ended, and leaves the others to the next run', async () => {
+  const keys = ['a', 'b', 'c', 'd']
+  const records = [9, 9, 6, 1].flatMap((days) => keys.map((key) => event(days, { key })))
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, partitions: 5, records }, out: KEPT } })
+  expect(await runToEnd(cluster, daily())).toEqual(keys.flatMap((key) => [`${key} 6: 1`, `${key} 9: 2`]))
+  expect(await runToEnd(cluster, daily())).toEqual([])
+  await cluster.send('in', [event(1)])
+  const clock = { now: () => Date.now() + 5 * DAY }
+  expect(await runToEnd(cluster, daily(), { clock })).toEqual(['a 1: 2', 'b 1: 1', 'c 1: 1', 'd 1: 1'])
+})
+
+it('ends although producers continue, also behind joins and asynchronous steps', async () => {
+  const keys = Array.from({ length: 30 }, (_, at) => `k${at}`)
+  const rows = { partitions: 2, records: keys.map((key) => ({ key, value: '"k0"' })) }
+  await using cluster = await startCluster({ topics: { rows, owners: rows, in: { partitions: 2 }, out: {} } })
+  await cluster.send('in', rows.records.map(({ key }) => ({ key, value: `"${key}"` })))
+  const app = streams('app')
+  const table = app.table('rows', { value: json<string>() })
+  table.join('owned', app.table('owners', { value: json<string>() }), { key: (row) => row }, (row) => row).to('joined')
+  app
+    .stream('in', { value: json<string>() })
+    .mapAsync((value) => Promise.resolve(value))
+    .keyBy((value) => value)
+    .join('found', table, {}, (value) => value)
+    .to('out')
+  await using worker = await startWorker(cluster, app, { stateDir: await stateFolder(), until: 'end' })
+  const progress = { hasFinished: false }
+  const finished = worker.finished.finally(() => (progress.hasFinished = true))
+  while (!progress.hasFinished)
+    for (const topic of ['in', 'rows']) await cluster.send(topic, [{ key: 'k1', value: '"k1"' }])
+  await finished
+  expect((await cluster.records('out')).map(({ key }) => key).toSorted()).toEqual(keys.toSorted())
+  expect(new Set((await cluster.records('joined')).map(({ key }) => key))).toEqual(new Set(keys))
+})
+
+it('waits for a transaction that is open at its start', async () => {
+  await using cluster = await startCluster({ topics: { in: KEPT, out: KEPT } })
+  await using producer = cluster.client.producer({ transactionalId: 'slow' })
+  let results: Promise<string[]> | undefined
+  await producer.transaction(async (transaction) => {
+    await transaction.send({ topic: 'in', ...event(9) })
+    await cluster.send('in', [event(9)])
+    results = runToEnd(cluster, daily())
+    await cluster.stable('app', { members: 1 })
+  })
+  expect(await results).toEqual(['a 9: 2'])
+})
+
+it('a bounded run and a reset are refused until the other workers have stopped', async () => {
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, records: [event(9)] }, out: KEPT } })
+  await using other = await startWorker(cluster, daily(), { stateDir: await stateFolder() })
+  await expect(runToEnd(cluster, daily())).rejects.toThrow('must be the only worker of app, which has 2')
+  await expect(reset(cluster)).rejects.toThrow('app cannot be reset, because it has')
+  await other.close()
+  expect(await runToEnd(cluster, daily())).toEqual(['a 9: 1'])
+  await reset(cluster)
+  await expect(reset(cluster)).rejects.toThrow('does not exist')
+  expect(await runToEnd(cluster, daily())).toEqual(['a 9: 1'])
+})
+
+it('starts from a time only after a reset, and keeps leaving out earlier events', async () => {
+  // One event from before the start was written after it, and one from after the start before it.
+  const records = [event(20), event(9), event(8, { writtenDaysAgo: 8.5 }), event(8), event(9, { writtenDaysAgo: 7 })]
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, records }, out: KEPT } })
+  const [stateDir, from] = [await stateFolder(), new Date(TODAY - 8 * DAY)]
+  expect(await runToEnd(cluster, daily(), { stateDir })).toEqual(['a 20: 1', 'a 8: 2', 'a 9: 2'])
+  await expect(runToEnd(cluster, daily(), { from })).rejects.toThrow('has already run from the beginning of its inputs')
+  expect(await runToEnd(cluster, daily(), { stateDir })).toEqual([])
+  await reset(cluster)
+  // A worker that read this record would fail.
+  const app = daily()
+  app.stream('in', { value: json<number>(), at: (time) => (time === TODAY - 20 * DAY ? Number.NaN : time) })
+  expect(await runToEnd(cluster, app, { stateDir, from })).toEqual(['a 8: 2'])
+  await cluster.send('in', [event(9, { key: 'b' }), event(5)])
+  expect(await runToEnd(cluster, daily(), { stateDir })).toEqual(['a 5: 1'])
+  expect(await runToEnd(cluster, daily(), { stateDir, from })).toEqual([])
+  await expect(runToEnd(cluster, daily(), { from: Date.now() + DAY })).rejects.toThrow('from must be a past time')
+})
+
+it('reads tables and the values of asOf from before the start', async () => {
+  const old = { ...KEPT, records: [event(20)] }
+  const topics = { in: { ...KEPT, records: [event(19), event(2)] }, prices: old, users: old, out: KEPT }
+  await using cluster = await startCluster({ topics })
+  const app = streams('app')
+  app
+    .stream('in')
+    .join('user', app.table('users'), {}, () => 'user')
+    .asOf('price', app.stream('prices'), { keep: '1d' }, (found) => `${found} and price`)
+    .to('out')
+  expect(await runToEnd(cluster, app, { from: TODAY - 3 * DAY })).toEqual(['user and price'])
+})
+
+it('uses neither local state nor snapshots from before a reset', async () => {
+  await using cluster = await startCluster({ topics: { in: { records: [event(0), event(0)] }, out: {} } })
+  const app = streams('app')
+  app
+    .stream('in')
+    .aggregate('totals', { n: count() })
+    .map(({ n }) => n)
+    .to('out')
+  const [stateDir, to] = [await stateFolder(), await stateFolder()]
+  {
+    await using _ = await startWorker(cluster, app, { stateDir, snapshots: { to, every: '50ms' } })
+    await cluster.records('out', { count: 2 })
+    const manifests = () => readdir(`${to}/app/in-0/manifests`).catch(() => [])
+    await expect.poll(manifests).not.toEqual([])
+    const early = await manifests()
+    await expect.poll(async () => (await manifests()).some((name) => early.includes(name))).toBe(false)
+  }
+  for (const directory of [await stateFolder(), stateDir]) {
+    await reset(cluster)
+    expect(await runToEnd(cluster, app, { stateDir: directory, snapshots: { to } })).toEqual(['1', '2'])
+  }
+})
+
+it('a reset deletes the topics of dropped steps, and none of another application', async () => {
+  const topics = { in: { ...KEPT, records: [event(9)] }, out: KEPT, 'app-java-totals-changelog': {} }
+  await using cluster = await startCluster({ topics })
+  await runToEnd(cluster, daily('old'))
+  await runToEnd(cluster, daily('eu'), { dropState: ['old'] })
+  await runToEnd(cluster, daily('new'), { dropState: ['eu'] })
+  await runToEnd(cluster, daily('daily', 'app-eu'))
+  const list = async () => (await cluster.client.admin.listTopics()).map(({ name }) => name)
+  const before = await list()
+  await reset(cluster)
+  const after = await list()
+  const ofStep = (step: string) => ['changelog', 'repartition', 'timers-changelog'].map((end) => `app-${step}-${end}`)
+  expect(before.filter((name) => !after.includes(name)).toSorted()).toEqual([
+    ...ofStep('new'),
+    ...ofStep('old'),
+    'app-topology',
+    'app-topology-offsets',
+  ])
+  expect(await runToEnd(cluster, daily('old'))).toEqual(['a 9: 1'])
+})
+
+it('a reset changes nothing until its user may delete the group and all topics', async () => {
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, records: [event(9)] }, out: KEPT } })
+  await runToEnd(cluster, daily())
+  const { acls, groups } = cluster.client.admin
+  const deny = { resourceType: 'topic', resourceName: 'app-topology', principal: 'User:app', operation: 'delete' } as const
+  await using client = createClient(cluster.login('app').connection)
+  const attempt = async () => resetApplication(client, await planReset(client, 'app'))
+  await expect(attempt()).rejects.toThrow(AuthorizationError)
+  await acls.create([{ ...deny, permission: 'deny' }, { ...deny, resourceType: 'group', resourceName: 'app' }])
+  await expect(attempt()).rejects.toThrow('needs the operation delete on app-topology.')
+  expect(await groups.offsets('app')).not.toEqual([])
+  expect(await runToEnd(cluster, daily())).toEqual([])
+  await acls.delete([{ ...deny, permission: 'deny' }])
+  await attempt()
+  expect(await runToEnd(cluster, daily())).toEqual(['a 9: 1'])
+})
