@@ -219,7 +219,10 @@ interface Length {
 function toLength(given: WindowSize, what: string): Length {
   if (typeof given === 'string' && given.endsWith('mo')) {
     if (/^[1-9]\d{0,3}mo$/.test(given)) return { ms: parseInt(given) * UNIT_MS.months, isMonths: true, text: given }
-    throw invalid(`${what} must be from 1 to 9999 whole months, not ${JSON.stringify(given)}`, "Use a size such as '1mo'.")
+    throw invalid(
+      `${what} must be from 1 to 9999 whole months, not ${JSON.stringify(given)}`,
+      "Use a size such as '1mo'.",
+    )
   }
   const ms = positiveMs(given as Duration, what)
   return { ms, isMonths: false, text: durationLiteral(ms) }

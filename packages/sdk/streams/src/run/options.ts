@@ -3,6 +3,7 @@ import { refusedSecurity } from '@millrace/client/internal'
 import { any, anyOr, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, durationMs, positiveMs } from '../duration.ts'
 import { type Connection, resolveConnection, STREAMS_CONNECTION_FIELDS, type StreamsConnection } from './connection.ts'
+import type { PeerSettings } from './state/query-peers.ts'
 import { DirectoryStorage, type SnapshotStorage } from './state/snapshot-storage.ts'
 import { WarningLog, withReasons } from './worker-log.ts'
 import type { World } from './world.ts'
@@ -16,6 +17,19 @@ export interface SnapshotOptions {
    * for only a day, so a restore from a day-old snapshot could miss deletions.
    */
   readonly every?: Duration
+}
+
+/** How the workers of an application forward queries to each other. */
+export interface QueryOptions {
+  /** The address or name of this machine at which the other workers reach it. The worker listens only there. */
+  readonly host: string
+  /** Default: any free port. */
+  readonly port?: number
+  /**
+   * A random text of at least 16 characters that all workers share. It authenticates and encrypts the queries. To
+   * rotate it, pass a list: the first is used, and all are accepted.
+   */
+  readonly secret: string | readonly string[]
 }
 
 /** Options of `app.run`. */
@@ -76,6 +90,11 @@ export interface RunOptions extends StreamsConnection {
    */
   readonly address?: string
   /**
+   * Lets this worker answer queries for all keys, by forwarding them to their owners. Default: the worker listens on no
+   * port, and reads only its own tasks.
+   */
+  readonly queries?: QueryOptions
+  /**
    * How long an interactive query waits for a task that is starting or moving. With 0 it does not wait. Default: 30 s.
    */
   readonly queryTimeout?: Duration
@@ -123,6 +142,7 @@ export interface RunSettings extends Required<Pick<RunOptions, Defaulted>> {
   readonly clock: { now(): number } | null
   readonly snapshots: { readonly storage: SnapshotStorage; readonly everyMs: number } | null
   readonly deadLetterTopic: string | null
+  readonly queries?: PeerSettings | undefined
   readonly from?: number | undefined
   readonly until?: 'end' | undefined
   readonly commitMs: number
@@ -148,6 +168,7 @@ const RUN = optionNames<RunOptions>(
     standbys: any,
     snapshots: anyOr(optionNames<SnapshotOptions>({ to: any, every: any })),
     address: any,
+    queries: anyOr(optionNames<QueryOptions>({ host: any, port: any, secret: any })),
     queryTimeout: any,
     sessionTimeout: any,
     closeTimeout: any,
@@ -182,6 +203,7 @@ export function runSettings(world: World, options: RunOptions, application: stri
     standbys: options.standbys ?? 0,
     snapshots: options.snapshots === undefined ? null : snapshotSettings(options.snapshots),
     address: options.address ?? '',
+    queries: options.queries === undefined ? undefined : peerSettings(options.queries),
     log: options.log ? withReasons(options.log) : new WarningLog(world, application),
     clock: options.clock ?? null,
     commitMs: positiveMs(commitInterval, 'commitInterval'),
@@ -200,7 +222,7 @@ export function runSettings(world: World, options: RunOptions, application: stri
   if (typeof settings.address !== 'string') throw invalid('address', 'a text', settings.address)
   if (onError !== 'fail' && onError !== 'skip' && typeof onError?.deadLetter !== 'string')
     throw invalid('onError', "fail, skip or { deadLetter: 'topic' }", onError)
-  const range = { from: startTime(options.from, (settings.clock?.now() ?? world.wallMs())), until: options.until }
+  const range = { from: startTime(options.from, settings.clock?.now() ?? world.wallMs()), until: options.until }
   return { ...settings, ...range, deadLetterTopic: typeof onError === 'object' ? onError.deadLetter : null }
 }
 
@@ -231,6 +253,24 @@ function snapshotSettings(given: SnapshotOptions): NonNullable<RunSettings['snap
   const everyMs = positiveMs(every, 'snapshots.every')
   if (everyMs > MAX_BETWEEN_SNAPSHOTS_MS) throw invalid('snapshots.every', 'at most 12h', every)
   return { storage: typeof to === 'string' ? new DirectoryStorage(to) : to, everyMs }
+}
+
+const MIN_SECRET_LENGTH = 16
+
+function peerSettings(given: QueryOptions): PeerSettings {
+  const { host, port = 0, secret } = Object(given) as QueryOptions
+  const secrets = [secret].flat()
+  // The message must not show the value.
+  if (secrets.length === 0 || secrets.some((own) => typeof own !== 'string' || own.length < MIN_SECRET_LENGTH))
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      `app.run: queries.secret must be a text of at least ${MIN_SECRET_LENGTH} characters`,
+      { fix: 'Create one with "openssl rand -hex 32", and give it to all workers.' },
+    )
+  if (typeof host !== 'string' || ['', '0.0.0.0', '::'].includes(host))
+    throw invalid('queries.host', 'the address at which other workers reach this one', host)
+  if (!Number.isInteger(port) || port < 0 || port > 65_535) throw invalid('queries.port', 'from 0 to 65535', port)
+  return { host, port, secrets }
 }
 
 function invalid(name: string, expected: string, given: unknown): MillraceError {

@@ -3,7 +3,7 @@ import type { Health, WorkGroup, WorkPart } from '@millrace/client'
 import type { HealthMonitor, HealthSample } from '@millrace/client/internal'
 import { subTopologyName, type SubTopology } from '../graph/topology.ts'
 import { StepError } from '../task/step-error.ts'
-import { type ClientHandle, openClient } from './connection.ts'
+import type { ClientHandle } from './connection.ts'
 import { GlobalTables } from './state/global-tables.ts'
 import { sampleTasks } from './health.ts'
 import { InputWatch } from './input/input-watch.ts'
@@ -11,84 +11,33 @@ import { StateCleaner } from './state/state-cleaner.ts'
 import { inputTopics } from './input/logs.ts'
 import { Members, taskName } from './assignment/members.ts'
 import { metricsAsText, type StreamsMetrics, workerMetrics } from './metrics.ts'
-import { type RunOptions, runSettings } from './options.ts'
 import { SharedReaders } from './input/shared-readers.ts'
 import { planPlacements } from './partitions/choose-placement.ts'
-import type { Plan } from './partitions/counts.ts'
 import { GroupOffsets, groupOffsetsMs } from './partitions/group-offsets.ts'
 import { Placements } from './partitions/placements.ts'
 import { Queries } from './state/queries.ts'
-import { BoundedRun } from './reprocessing/bounded-run.ts'
-import { checkStart, skipToStart } from './reprocessing/start-time.ts'
+import type { QueryPeers } from './state/query-peers.ts'
+import type { BoundedRun } from './reprocessing/bounded-run.ts'
 import { RemovedTasks } from './versions/removed-tasks.ts'
 import { Rollout } from './versions/rollout.ts'
 import { Standby, Standbys } from './state/standby.ts'
-import { prepareSchemas } from './versions/schema-check.ts'
-import {
-  agreeOnSecret,
-  checkNames,
-  checkTopology,
-  storeAgain,
-  storedVersion,
-  type Versions,
-  withProposal,
-} from './versions/stored-topology.ts'
-import type { LoopDeps, TaskDeps, TaskLoop } from './tasks/task-loop.ts'
+import { agreeOnSecret, storeAgain, storedVersion, type Versions, withProposal } from './versions/stored-topology.ts'
+import type { LoopDeps, TaskDeps } from './tasks/task-deps.ts'
+import type { TaskLoop } from './tasks/task-loop.ts'
 import { TaskRunner, type TaskStatus } from './tasks/task-runner.ts'
 import { resolveStateDir } from './state/task-state.ts'
-import { checkTableAccess, completeConfigs, liftRetention, prepareTopics, taskIds } from './topics.ts'
+import { prepareTopics, taskIds } from './topics.ts'
 import type { WorkerStore } from './state/worker-store.ts'
 import { explainError, unwrapDenial } from './worker-errors.ts'
-import type { World } from './world.ts'
 
 type WorkerDeps = Omit<TaskDeps, 'global' | 'counts'> &
   Versions &
-  ClientHandle & { readonly counts: Map<string, number>; readonly placements: Placements; readonly bound: BoundedRun | undefined }
-
-/** Starts a worker of an application. See `app.run`. */
-export async function startWorker(
-  world: World,
-  { topology: given, idleMs }: Pick<TaskDeps, 'topology' | 'idleMs'>,
-  options: RunOptions,
-): Promise<Worker> {
-  const settings = runSettings(world, options, given.name)
-  const { client, release } = openClient(settings.connection, given.name)
-  let worker: Worker | null = null
-  try {
-    await checkNames(client, given, settings.log)
-    let plan: Plan = { placements: {}, sizes: new Map() }
-    let storeSchemas = async (): Promise<void> => {}
-    const versions = await checkTopology(client, { ...given, from: settings.from }, {
-      ...settings,
-      prepare: async (topology, stored) => {
-        if (stored !== undefined) checkStart(stored, settings.from)
-        storeSchemas = await prepareSchemas(client, topology, 'worker')
-        plan = await planPlacements({ client, topology, settings }, stored?.placements)
-        await prepareTopics(client, topology, settings, { stored, plan })
-        if (stored === undefined) await skipToStart(client, topology)
-      },
-    })
-    const placements = new Placements({ world, client, topology: versions.topology, settings })
-    const counts = await placements.adopt(plan)
-    const proposal = settings.deadLetterTopic === null ? null : { id: world.uuid(), secret: world.uuid() }
-    const secret = await agreeOnSecret(client, given.name, proposal)
-    await storeSchemas()
-    await completeConfigs(client, versions.topology, settings.log)
-    await liftRetention(client, given, settings)
-    await checkTableAccess(client, given, settings.log)
-    const directory = resolveStateDir(settings, given.name)
-    await world.disk.mkdir(directory)
-    const deps = { ...versions, world, client, release, counts, placements, settings, secret, idleMs }
-    const bound = settings.until && (await BoundedRun.begin(deps))
-    const copies = await StateCleaner.open({ world, log: settings.log }, directory)
-    worker = new Worker({ ...deps, bound }, copies)
-    await worker.join()
-    return worker
-  } catch (error) {
-    await (worker?.close() ?? release())
-    throw unwrapDenial(error as Error, given, settings.deadLetterTopic)
+  ClientHandle & {
+    readonly counts: Map<string, number>
+    readonly placements: Placements
+    readonly bound: BoundedRun | undefined
+    readonly peers: QueryPeers | null
   }
-}
 
 /** A running worker of an application. It shares the tasks with the other workers of the same application. */
 export class Worker implements AsyncDisposable {
@@ -134,6 +83,7 @@ export class Worker implements AsyncDisposable {
     this.members = new Members({
       world,
       address,
+      peer: deps.peers?.url,
       version,
       rollout: () => this.rollout.data(),
       directory: resolveStateDir(settings, topology.name),
@@ -150,6 +100,7 @@ export class Worker implements AsyncDisposable {
       runners: this.runners,
       globals: () => this.globals?.loadedState ?? null,
       address,
+      peers: deps.peers,
       timeoutMs: settings.queryTimeoutMs,
     })
     this.watch = new InputWatch({
@@ -193,7 +144,7 @@ export class Worker implements AsyncDisposable {
 
   /**
    * Returns a handle for querying the state store of a step or table. Queries see the committed state of this worker's
-   * partitions. Use `locate` to find the worker that owns a key. Throws if no store has this name.
+   * partitions, or with the option `queries` that of all workers. Throws if no store has this name.
    */
   store<V = unknown, K = string>(name: string): WorkerStore<K, V> {
     return this.queries.store<K, V>(name)
@@ -389,7 +340,12 @@ export class Worker implements AsyncDisposable {
     const { world, client, topology, placements, settings, bound } = this.deps
     return {
       bound,
-      readers: new SharedReaders({ world, client, bound, tasksOf: (topic, records) => placements.tasksOf(topic, records) }),
+      readers: new SharedReaders({
+        world,
+        client,
+        bound,
+        tasksOf: (topic, records) => placements.tasksOf(topic, records),
+      }),
       offsets: new GroupOffsets({ world, client, application: topology.name, intervalMs: groupOffsetsMs(settings) }),
     }
   }

@@ -1,8 +1,8 @@
 import type { ClientClock } from '@millrace/client/internal'
 
 /**
- * The environment of a worker: clocks, timers, random IDs and the local disk. Apart from its client and its snapshot
- * storage, a worker touches nothing else, so that a simulator can run it in virtual time.
+ * The environment of a worker: clocks, timers, random IDs and the local disk. Apart from its client, its snapshot
+ * storage and its `QueryPeers`, a worker touches nothing else, so that a simulator can run it in virtual time.
  */
 export interface World extends ClientClock {
   uuid(): string

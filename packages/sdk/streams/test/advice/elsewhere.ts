@@ -6,6 +6,8 @@ export const FOLLOWED_ELSEWHERE: Readonly<Record<string, string>> = {
   'Grant it, and repeat the reset.': 'a reset changes nothing until its user may delete the group and all topics',
   'To reprocess from that time': 'starts from a time only after a reset, and keeps leaving out earlier events',
   'To continue with the state, remove the option from.': 'starts from a time only after a reset, and keeps leaving',
+  'Or give all workers the option queries': 'forwards only between workers that have the option and share a secret',
+  'Give all workers the same secret.': 'forwards only between workers that have the option and share a secret',
   'To apply deletions': 'a table of the stream applies deletions under another key',
   "To ignore them, set tombstones: 'skip'": 'a tombstone fails in %s only if a later step needs it',
   'Choose the keys whose tombstones': 'an output after %s gets only the tombstones that it asks for',

@@ -1,6 +1,17 @@
 // The generator of the laws: one entry for each operator of the public API, which draws the operator's options.
 import { json, text } from '@millrace/client'
-import { aggregator, avg, bigintSum, collect, count, decimalSum, max, min, sum, type WindowOptions } from '../../src/index.ts'
+import {
+  aggregator,
+  avg,
+  bigintSum,
+  collect,
+  count,
+  decimalSum,
+  max,
+  min,
+  sum,
+  type WindowOptions,
+} from '../../src/index.ts'
 import {
   check,
   derive,

@@ -1,6 +1,7 @@
 // What the `streams` scenario of the simulator uses.
 export { State } from '../../src/run/state/state.ts'
-export { startWorker, type Worker } from '../../src/run/worker.ts'
+export { startWorker } from '../../src/run/start-worker.ts'
+export type { Worker } from '../../src/run/worker.ts'
 export type { SnapshotStorage } from '../../src/run/state/snapshot-storage.ts'
 export type { World } from '../../src/run/world.ts'
 export { MemoryDisk } from '../run/memory-disk.ts'

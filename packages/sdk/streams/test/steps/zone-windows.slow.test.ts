@@ -118,7 +118,9 @@ it('hopping windows of days overlap', () => {
 })
 
 it('months have the length of the calendar, in UTC unless they have a zone', () => {
-  expect(hoursIn({ tumbling: '1mo', zone: 'Europe/Berlin' }, '2028-02-01T00:00+01:00', '2028-04-01T00:00+02:00')).toEqual([
+  expect(
+    hoursIn({ tumbling: '1mo', zone: 'Europe/Berlin' }, '2028-02-01T00:00+01:00', '2028-04-01T00:00+02:00'),
+  ).toEqual([
     ['2028-01-31T23:00:00.000Z', '2028-02-29T23:00:00.000Z', 29 * 24],
     ['2028-02-29T23:00:00.000Z', '2028-03-31T22:00:00.000Z', 31 * 24 - 1],
   ])
@@ -133,10 +135,12 @@ it('months have the length of the calendar, in UTC unless they have a zone', () 
 })
 
 it('months that are aligned to the 31st start on the last day of a shorter month', () => {
-  expect(hoursIn({ tumbling: '1mo', align: new Date('2026-05-31') }, '2026-02-27T23:00Z', '2026-02-28T02:00Z')).toEqual([
-    ['2026-01-31T00:00:00.000Z', '2026-02-28T00:00:00.000Z', 1],
-    ['2026-02-28T00:00:00.000Z', '2026-03-31T00:00:00.000Z', 2],
-  ])
+  expect(hoursIn({ tumbling: '1mo', align: new Date('2026-05-31') }, '2026-02-27T23:00Z', '2026-02-28T02:00Z')).toEqual(
+    [
+      ['2026-01-31T00:00:00.000Z', '2026-02-28T00:00:00.000Z', 1],
+      ['2026-02-28T00:00:00.000Z', '2026-03-31T00:00:00.000Z', 2],
+    ],
+  )
 })
 
 it('hours follow the local clock when it skips or repeats one', () => {

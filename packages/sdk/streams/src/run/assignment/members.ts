@@ -5,6 +5,7 @@ import type { World } from '../world.ts'
 export interface MembersOptions {
   readonly world: World
   readonly address: string
+  readonly peer?: string | undefined
   /** The application version. */
   readonly version: number
   readonly rollout: () => RolloutData
@@ -48,9 +49,10 @@ export class Members {
 
   /** Returns the member data that this worker sends to the other workers. */
   data(): string {
-    const { address, version, copies, rollout } = this.options
+    const { address, peer, version, copies, rollout } = this.options
     const data: SentData = {
       address,
+      peer,
       version,
       folder: this.directory,
       start: this.start,
@@ -118,6 +120,11 @@ export class Members {
   /** The address of the worker that owns a task; null while it is unassigned. */
   addressOf(task: string): string | null {
     return this.ownerOf(task)?.address ?? null
+  }
+
+  /** Where the owner of a task answers queries. It is undefined without an owner, or if that answers none. */
+  peerOf(task: string): string | undefined {
+    return this.ownerOf(task)?.peer
   }
 
   /**

@@ -15,6 +15,8 @@ export interface RolloutData {
 export interface MemberData extends Partial<RolloutData> {
   /** The URL at which other processes can reach the worker. */
   readonly address: string
+  /** The URL at which the worker answers the queries of the others, if it does. */
+  readonly peer?: string | undefined
   /** The application version. 0 for workers of earlier versions of this library. */
   readonly version: number
   /** The worker's host name and state directory. Workers with the same value share their local state. */

@@ -3,7 +3,7 @@
 import type { NewOffset } from '@millrace/client'
 import { describeFailure, sleep, withStopMark } from '@millrace/client/internal'
 import { StepError } from '../../task/step-error.ts'
-import type { TaskDeps } from '../tasks/task-loop.ts'
+import type { TaskDeps } from '../tasks/task-deps.ts'
 import type { Outputs } from './outputs.ts'
 
 /** How long the mark may delay the end of a worker. */

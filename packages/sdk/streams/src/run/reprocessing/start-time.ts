@@ -17,7 +17,9 @@ export function startTimes(topology: Topology): ReadonlyMap<string, number> {
   )
   const sources = topology.parts.flatMap((part) => part.sources)
   const isStream = (topic: string): boolean => sources.every((own) => own.topic !== topic || own.role === 'stream')
-  return new Map(lineage.topics.flatMap((topic) => (isStream(topic) && !versions.includes(topic) ? [[topic, from]] : [])))
+  return new Map(
+    lineage.topics.flatMap((topic) => (isStream(topic) && !versions.includes(topic) ? [[topic, from]] : [])),
+  )
 }
 
 /** Throws if a worker asks for another start than the one from which the state is computed. */

@@ -1,5 +1,5 @@
 import { partitionOfKey } from '@millrace/client'
-import { durationLiteral, MillraceError } from '@millrace/base'
+import { durationLiteral, errorMessage, MillraceError } from '@millrace/base'
 import { sleep } from '@millrace/client/internal'
 import type { SourceNode } from '../../graph/node.ts'
 import {
@@ -14,11 +14,12 @@ import {
 import type { StoreSpec } from '../../task/store.ts'
 import type { Members } from '../assignment/members.ts'
 import type { Placements } from '../partitions/placements.ts'
-import type { State, StateEntry } from './state.ts'
+import type { PageRequest, QueryPeers } from './query-peers.ts'
+import type { State } from './state.ts'
 import type { TaskRunner } from '../tasks/task-runner.ts'
 import type { PartitionCounts } from '../partitions/counts.ts'
 import { taskIds } from '../topics.ts'
-import { type ReadPage, WorkerStore } from './worker-store.ts'
+import { type ReadPage, type ValueEntry, WorkerStore } from './worker-store.ts'
 import type { KeyRange, World } from '../world.ts'
 
 export interface QueriesDeps {
@@ -33,6 +34,8 @@ export interface QueriesDeps {
   readonly globals: () => State | null
   /** The address of this worker, if it has one. */
   readonly address: string
+  /** Set if queries are forwarded to the owners of their tasks. */
+  readonly peers: QueryPeers | null
   /** How long a query waits for a task. */
   readonly timeoutMs: number
 }
@@ -62,6 +65,7 @@ export class Queries {
 
   constructor(deps: QueriesDeps) {
     this.deps = deps
+    if (deps.peers !== null) deps.peers.readOwn = (page) => this.answer(page)
   }
 
   store<K, V>(name: string): WorkerStore<K, V> {
@@ -71,7 +75,9 @@ export class Queries {
     return new WorkerStore<K, V>(spec, {
       changelog: changelogTopic(this.deps.topology.name, spec),
       all: async () => {
-        const tasks = subTopology === null ? [null] : await this.ownTasks(name, taskIds(subTopology, this.deps.counts))
+        if (subTopology === null) return [reader(null, movedAway)]
+        const all = taskIds(subTopology, this.deps.counts)
+        const tasks = this.deps.peers === null ? await this.ownTasks(name, all) : all
         return tasks.map((task) => reader(task, movedAway))
       },
       of: async (key) => reader(await this.findTask(name, key), keyElsewhere),
@@ -93,6 +99,7 @@ export class Queries {
   /** Called when the worker stops. Queries stop waiting, because no more tasks will start. */
   close(cause?: Error): void {
     this.end ??= { cause }
+    this.deps.peers?.close()
   }
 
   /**
@@ -144,19 +151,48 @@ export class Queries {
    * Reads one page of a store's entries. The task's `State` is looked up for each page, because a task restart replaces
    * that object.
    */
-  private async read({ store, task, elsewhere }: ReadContext, range: KeyRange): Promise<readonly StateEntry[]> {
-    const { members } = this.deps
+  private async read({ store, task, elsewhere }: ReadContext, range: KeyRange): Promise<readonly ValueEntry[]> {
+    const { world, members, peers, timeoutMs } = this.deps
+    const startedAt = world.now()
+    let forwarding: string | undefined
     for await (const _ of this.attempts()) {
-      const state = this.stateOf(task)
-      try {
-        if (state !== null) return await state.entries(store, range)
-      } catch (error) {
-        if (state?.isOpen === true) throw error
-      }
-      const address = task === null || members.isOwn(task) ? null : members.addressOf(task)
-      if (address !== null) throw elsewhere(store, address === '' ? 'another worker' : address)
+      const own = await this.readOwn(store, task, range)
+      if (own !== null) return own
+      forwarding = undefined
+      if (task === null || members.isOwn(task)) continue
+      const [peer, address] = [members.peerOf(task), members.addressOf(task)]
+      if (peers !== null && peer !== undefined)
+        try {
+          return await peers.read(peer, { store, task, range })
+        } catch (error) {
+          if (error instanceof MillraceError) throw error
+          // The owner may have stopped or given the task away, which the next assignment shows.
+          forwarding = `its worker at ${peer} has not answered: ${errorMessage(error)}.`
+          if (world.now() - startedAt >= timeoutMs) break
+        }
+      else if (address !== null) throw elsewhere(store, address === '' ? 'another worker' : address)
     }
-    throw this.unavailable(store, task)
+    throw this.unavailable(store, task, forwarding)
+  }
+
+  /** Resolves with null unless the task runs here. */
+  private async readOwn(store: string, task: string | null, range: KeyRange): Promise<readonly ValueEntry[] | null> {
+    const state = this.stateOf(task)
+    try {
+      return (await state?.entries(store, range)) ?? null
+    } catch (error) {
+      if (state?.isOpen === true) throw error
+      return null
+    }
+  }
+
+  /**
+   * Reads a page for another worker. It neither waits nor forwards, so workers that disagree on the owner form no loop.
+   * In another version, the store may belong to other tasks, and would look empty in this one.
+   */
+  private async answer({ store, task, range }: PageRequest): Promise<readonly ValueEntry[] | null> {
+    const { subTopology } = this.findStore(store)
+    return this.deps.runners.get(task)?.subTopology === subTopology ? this.readOwn(store, task, range) : null
   }
 
   /**
@@ -176,7 +212,7 @@ export class Queries {
     return task === null ? globals() : (runners.get(task)?.running?.state ?? null)
   }
 
-  private unavailable(store: string, task: string | null): MillraceError {
+  private unavailable(store: string, task: string | null, forwarding?: string): MillraceError {
     if (this.end !== null) {
       const { cause } = this.end
       const why = cause === undefined ? 'was closed.' : `has stopped: ${cause.message}`
@@ -187,7 +223,8 @@ export class Queries {
       })
     }
     const waited = `The query has waited for ${durationLiteral(this.deps.timeoutMs)}`
-    const message = `The task ${task ?? 'of the global tables'} with keys of ${store} is starting. ${waited}; ${this.describeDelay(task)}`
+    const state = forwarding === undefined ? 'starting' : 'unavailable'
+    const message = `The task ${task ?? 'of the global tables'} with keys of ${store} is ${state}. ${waited}; ${forwarding ?? this.describeDelay(task)}`
     return new MillraceError('REQUEST_REFUSED', message, {
       retriable: true,
       fix: 'Retry later, or increase queryTimeout in app.run.',
@@ -206,7 +243,7 @@ export class Queries {
 
 function keyElsewhere(store: string, address: string): MillraceError {
   return new MillraceError('REQUEST_REFUSED', `The key is in a partition of ${store} that ${address} owns.`, {
-    fix: 'Find the owner with `worker.locate`, and query that worker.',
+    fix: 'Find the owner with `worker.locate`, and query that worker. Or give all workers the option queries, which forwards the query.',
   })
 }
 

@@ -326,21 +326,24 @@ export class State implements AsyncDisposable {
 }
 
 /** All entries of a range, in pages of `limit`. The last page is shorter, and can be empty. */
-export async function* paginate(
-  read: (range: KeyRange) => Promise<readonly StateEntry[]>,
+export async function* paginate<E extends Pick<StateEntry, 'key'>>(
+  read: (range: KeyRange) => Promise<readonly E[]>,
   range: KeyRange,
-): AsyncGenerator<readonly StateEntry[], void> {
+): AsyncGenerator<readonly E[], void> {
   for (let rest = range; ;) {
     const page = await read(rest)
     yield page
     const last = page.at(-1)
     if (last === undefined || page.length < range.limit) return
-    const { gte, lte, ...others } = rest
-    rest =
-      range.reverse === true
-        ? { ...others, ...(gte && { gte }), lt: last.key }
-        : { ...others, ...(lte && { lte }), gt: last.key }
+    rest = rangeAfter(rest, last.key)
   }
+}
+
+/** Returns the part of a range that follows a key. */
+export function rangeAfter({ gte, lte, ...others }: KeyRange, key: Uint8Array): KeyRange {
+  return others.reverse === true
+    ? { ...others, ...(gte && { gte }), lt: key }
+    : { ...others, ...(lte && { lte }), gt: key }
 }
 
 function encodeValue(value: Uint8Array, timestamp: number): Buffer {

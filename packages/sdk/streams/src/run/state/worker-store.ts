@@ -22,14 +22,16 @@ export interface StoredEntry<K, V> {
   readonly start?: number
 }
 
-/** Reads entries of one partition of a store. Rejects if another worker owns it. */
-export type ReadPage = (range: KeyRange) => Promise<readonly StateEntry[]>
+export type ValueEntry = Pick<StateEntry, 'key' | 'value'>
+
+/** Reads entries of one partition of a store. Rejects if another worker owns it, and queries are not forwarded. */
+export type ReadPage = (range: KeyRange) => Promise<readonly ValueEntry[]>
 
 export interface StorePartitions {
   /** The topic for which the store's values were encoded. */
   readonly changelog: string
   of(key: unknown): Promise<ReadPage>
-  /** The partitions that this worker owns. */
+  /** The partitions that this worker can read. */
   all(): Promise<readonly ReadPage[]>
 }
 
@@ -39,8 +41,8 @@ const START_BYTES = 8
 const LAST_START = Buffer.alloc(START_BYTES, 0xff)
 
 /**
- * Interactive queries on the committed state of a step on this worker. Queries wait for starting tasks, and reject with
- * a retriable error after `queryTimeout`.
+ * Interactive queries on the committed state of a step. Queries wait for starting tasks, and reject with a retriable
+ * error after `queryTimeout`.
  */
 export class WorkerStore<K, V> {
   private readonly spec: StoreSpec
@@ -53,8 +55,8 @@ export class WorkerStore<K, V> {
   }
 
   /**
-   * Returns the value of a key. In a windowed store, `start` selects the window, by default the latest. Rejects if
-   * another worker owns the key; use `worker.locate` to find that worker.
+   * Returns the value of a key. In a windowed store, `start` selects the window, by default the latest. Without the
+   * option `queries`, it rejects if another worker owns the key.
    */
   async get(key: K, start?: Date | number): Promise<V | undefined> {
     const read = await this.partitions.of(key)
@@ -64,8 +66,8 @@ export class WorkerStore<K, V> {
   }
 
   /**
-   * Yields the entries that are stored on this worker, one partition at a time. Within a partition, entries are sorted
-   * by their key bytes.
+   * Yields the entries of all workers, one partition at a time, or without the option `queries` those of this worker.
+   * Within a partition, entries are sorted by their key bytes.
    */
   async *entries(range: StoreRange<K> = {}): AsyncGenerator<StoredEntry<K, V>, void> {
     for (const read of await this.partitions.all()) yield* this.scan(read, range, false)

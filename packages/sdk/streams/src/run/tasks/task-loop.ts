@@ -1,75 +1,31 @@
-import type { Client, ConsumedRecord } from '@millrace/client'
-import { type SubTopology, type Topology, writerTasks } from '../../graph/topology.ts'
+import type { ConsumedRecord } from '@millrace/client'
+import { type SubTopology, writerTasks } from '../../graph/topology.ts'
 import { isForeign } from '../../task/merged-watermark.ts'
 import { preparation } from '../../task/source.ts'
-import type { Store } from '../../task/store.ts'
-import type { GracePeriodHistory, OutputRecord, TaskHost, TaskOptions } from '../../task/task-options.ts'
+import type { OutputRecord, TaskHost } from '../../task/task-options.ts'
 import { Task } from '../../task/task.ts'
 import { CommitRecords } from '../commit/commit-records.ts'
 import { CommitWait } from '../commit/commit-wait.ts'
 import { Purge } from '../commit/purge.ts'
 import { Failures } from './failures.ts'
 import { eachPartition, type InputPosition } from '../input/input.ts'
-import { Inputs, type InputsDeps } from '../input/inputs.ts'
+import { Inputs } from '../input/inputs.ts'
 import { MarkerWriter } from '../commit/markers.ts'
-import type { RunSettings } from '../options.ts'
-import type { Placements } from '../partitions/placements.ts'
-import { type GroupOffsets, groupOffsetsMs } from '../partitions/group-offsets.ts'
-import type { SharedReaders } from '../input/shared-readers.ts'
-import type { CommitRecord, Outputs } from '../commit/outputs.ts'
-import type { BoundedRun } from '../reprocessing/bounded-run.ts'
+import { groupOffsetsMs } from '../partitions/group-offsets.ts'
+import type { CommitRecord } from '../commit/outputs.ts'
 import { startTimes } from '../reprocessing/start-time.ts'
 import { changelogEnds } from '../resume/changelog-ends.ts'
 import { offsetsToCommit, positionText, type Progress } from '../resume/progress.ts'
 import { readSampleKeys } from '../input/sample-keys.ts'
-import type { State } from '../state/state.ts'
 import { prepareSchemas } from '../versions/schema-check.ts'
 import { rereadTables, tableSchemas } from '../versions/table-schemas.ts'
-import type { PartitionCounts } from '../partitions/counts.ts'
 import { countTasks } from '../topics.ts'
 import { LookupOrder } from './lookup-order.ts'
+import type { LoopDeps } from './task-deps.ts'
 import { Turn } from './turn.ts'
 import { upstreamWaits } from './upstream-wait.ts'
 import { WrittenTopics } from '../commit/written-topics.ts'
-import { nextTurn, type World } from '../world.ts'
-
-/** What the tasks of a worker share. */
-export interface TaskDeps {
-  readonly world: World
-  readonly client: Client
-  readonly topology: Topology
-  readonly counts: PartitionCounts
-  /** Without it, a task processes all records of its own partitions. */
-  readonly placements?: Placements
-  readonly settings: RunSettings
-  /** See `StoredVersion.secret`. Without it, a dead letter can only be sent back as it is. */
-  readonly secret?: string | undefined
-  readonly idleMs: number
-  /** A store of a global table. */
-  readonly global: (store: string) => Store<unknown, unknown>
-}
-
-export interface LoopDeps extends TaskDeps, Pick<InputsDeps, 'watch'> {
-  readonly subTopology: SubTopology
-  readonly partition: number
-  readonly state: State
-  readonly outputs: Pick<Outputs, 'commit'>
-  readonly progress: Progress
-  /** Whether the task commits once even if its offsets do not change. */
-  readonly mustCommit?: boolean
-  /** What the tasks of a worker share for their inputs. */
-  readonly shared?: { readonly readers: SharedReaders; readonly offsets: GroupOffsets; readonly bound?: BoundedRun | undefined }
-  readonly gracePeriods: GracePeriodHistory
-  /** The limits of the topics that the task writes to. Default: no limits. */
-  readonly written?: WrittenTopics
-  readonly sizes?: Pick<TaskOptions, 'cacheBytes' | 'pageSize'>
-  /** Takes a snapshot of the state if one is due. */
-  readonly saveState: () => Promise<void>
-  /** Aborted when the task has to stop. */
-  readonly ending: AbortSignal
-  /** Aborted when the task has to stop without a commit. */
-  readonly dropped: AbortSignal
-}
+import { nextTurn } from '../world.ts'
 
 /** What a task has done since it started here. */
 export interface LoopCounts {

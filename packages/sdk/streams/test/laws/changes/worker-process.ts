@@ -9,7 +9,7 @@ import {
   PROCESS,
 } from '@millrace/client/internal'
 import type { App, RunOptions, Worker } from '@millrace/streams'
-import { startWorker } from '../../../src/run/worker.ts'
+import { startWorker } from '../../../src/run/start-worker.ts'
 import { quickenHeartbeats } from '../../run/heartbeats.ts'
 import type { MemoryDisk } from '../../run/memory-disk.ts'
 

@@ -58,7 +58,10 @@ it('ends although producers continue, also behind joins and asynchronous steps',
   const keys = Array.from({ length: 30 }, (_, at) => `k${at}`)
   const rows = { partitions: 2, records: keys.map((key) => ({ key, value: '"k0"' })) }
   await using cluster = await startCluster({ topics: { rows, owners: rows, in: { partitions: 2 }, out: {} } })
-  await cluster.send('in', rows.records.map(({ key }) => ({ key, value: `"${key}"` })))
+  await cluster.send(
+    'in',
+    rows.records.map(({ key }) => ({ key, value: `"${key}"` })),
+  )
   const app = streams('app')
   const table = app.table('rows', { value: json<string>() })
   table.join('owned', app.table('owners', { value: json<string>() }), { key: (row) => row }, (row) => row).to('joined')
@@ -183,11 +186,19 @@ it('a reset changes nothing until its user may delete the group and all topics',
   await using cluster = await startCluster({ topics: { in: { ...KEPT, records: [event(9)] }, out: KEPT } })
   await runToEnd(cluster, daily())
   const { acls, groups } = cluster.client.admin
-  const deny = { resourceType: 'topic', resourceName: 'app-topology', principal: 'User:app', operation: 'delete' } as const
+  const deny = {
+    resourceType: 'topic',
+    resourceName: 'app-topology',
+    principal: 'User:app',
+    operation: 'delete',
+  } as const
   await using client = createClient(cluster.login('app').connection)
   const attempt = async () => resetApplication(client, await planReset(client, 'app'))
   await expect(attempt()).rejects.toThrow(AuthorizationError)
-  await acls.create([{ ...deny, permission: 'deny' }, { ...deny, resourceType: 'group', resourceName: 'app' }])
+  await acls.create([
+    { ...deny, permission: 'deny' },
+    { ...deny, resourceType: 'group', resourceName: 'app' },
+  ])
   await expect(attempt()).rejects.toThrow('needs the operation delete on app-topology.')
   expect(await groups.offsets('app')).not.toEqual([])
   expect(await runToEnd(cluster, daily())).toEqual([])
