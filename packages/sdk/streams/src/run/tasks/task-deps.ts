@@ -12,7 +12,7 @@ import type { BoundedRun } from '../reprocessing/bounded-run.ts'
 import type { Progress } from '../resume/progress.ts'
 import type { State } from '../state/state.ts'
 import type { PartitionCounts } from '../partitions/counts.ts'
-import { WrittenTopics } from '../commit/written-topics.ts'
+import type { WrittenTopics } from '../commit/written-topics.ts'
 import type { World } from '../world.ts'
 
 /** What the tasks of a worker share. */
