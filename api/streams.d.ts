@@ -58,6 +58,8 @@ export interface AsyncOptions {
 
 export declare function avg<V>(of: (value: V) => number | null | undefined): Reversible<V, number | null, Mean>;
 
+export declare function bigintSum<V>(of: (value: V) => bigint | number | null | undefined): Reversible<V, bigint, bigint>;
+
 export declare const bytes: PlainFormat<Uint8Array>;
 
 export type CheckOptions = Pick<RunOptions, keyof StreamsConnection | 'dropState' | 'strictGuards'>;
@@ -71,6 +73,19 @@ export declare function compareTopologies(before: Description, after: Descriptio
 
 export declare function count<V>(): Reversible<V, number, number>;
 
+export declare const decimal: DecimalArithmetic;
+
+export interface DecimalArithmetic {
+  readonly add: (a: DecimalValue, b: DecimalValue) => string;
+  readonly subtract: (a: DecimalValue, b: DecimalValue) => string;
+  readonly multiply: (a: DecimalValue, b: DecimalValue) => string;
+  readonly round: (value: DecimalValue, places: number) => string;
+}
+
+export declare function decimalSum<V>(of: (value: V) => DecimalValue | null | undefined): Reversible<V, string, string>;
+
+export type DecimalValue = string | number | bigint;
+
 export interface Description {
   readonly application: string;
   readonly version?: number;
@@ -82,12 +97,18 @@ export interface Description {
   readonly isUpgraded?: boolean;
   readonly schemas?: string;
   readonly placements?: TopicPlacements;
+  readonly from?: number;
   readonly parts: readonly SubTopologyDescription[];
   readonly globalTables: readonly string[];
   readonly internalTopics: readonly InternalTopic[];
 }
 
 export declare function differenceAsText(arg0: TopologyDifference): string;
+
+export interface DistinctOptions {
+  readonly within: Duration;
+  readonly late?: Duration;
+}
 
 export type Duration = number | `${number}${Unit}`;
 
@@ -175,6 +196,8 @@ export interface OutputOptions<K> {
 
 export type Partitioner = 'murmur2' | 'crc32' | 'fnv1a' | 'kafkajs-legacy' | 'custom';
 
+export declare function planReset(client: Client, application: string): Promise<ResetPlan>;
+
 export interface PredictOptions extends AsyncOptions {
   readonly maxBatch?: number;
   readonly maxWait?: Duration;
@@ -205,11 +228,27 @@ export interface ProcessOptions<K, V, R, S, O> {
   onTimer?(name: string, context: ProcessContext<K, S, O>): Iterable<R> | void;
 }
 
+export interface QueryOptions {
+  readonly host: string;
+  readonly port?: number;
+  readonly secret: string | readonly string[];
+}
+
 export interface Replaces {
   readonly replaces: readonly {
     readonly start: number;
     readonly end: number;
   }[];
+}
+
+export declare function resetApplication(client: Client, arg1: ResetPlan): Promise<void>;
+
+export interface ResetPlan {
+  readonly application: string;
+  readonly topics: readonly string[];
+  readonly kept: readonly string[];
+  readonly inputs: readonly string[];
+  readonly outputs: readonly string[];
 }
 
 export type Reversible<V, R, S = unknown> = Aggregate<V, R, S> & Required<Pick<Aggregate<V, R, S>, 'remove'>>;
@@ -226,12 +265,15 @@ export interface RunOptions extends StreamsConnection {
     readonly deadLetter: string;
   };
   readonly onOutOfRange?: 'fail' | 'earliest' | 'latest';
+  readonly from?: Date | number;
+  readonly until?: 'end';
   readonly dropState?: readonly string[];
   readonly keepRows?: readonly string[];
   readonly strictGuards?: boolean;
   readonly standbys?: number;
   readonly snapshots?: SnapshotOptions;
   readonly address?: string;
+  readonly queries?: QueryOptions;
   readonly queryTimeout?: Duration;
   readonly sessionTimeout?: Duration;
   readonly closeTimeout?: Duration;
@@ -297,6 +339,7 @@ declare class Stream<K, V> {
   repartition(name: string, options?: {
     readonly partitions?: number;
   }): Stream<K, V>;
+  distinct(name: string, idOf: RecordFunction<K, V, string | number | bigint>, options: DistinctOptions): Stream<NonNullable<K>, V> & WithLate<K, V>;
   toTable(name: string, options?: StateOptions): Table<NonNullable<K>, V>;
   aggregate<R>(name: string, aggregates: Aggregates<V, R>, options?: StateOptions): Table<NonNullable<K>, R>;
   window<W extends WindowOptions>(options: W): Windowed<K, V, W>;
@@ -454,10 +497,10 @@ declare class Windowed<K, V, W extends WindowOptions = WindowOptions> {
 export type { Windowed };
 
 export type WindowOptions = (Aligned & {
-  readonly tumbling: Duration;
+  readonly tumbling: WindowSize;
 }) | (Aligned & {
-  readonly hopping: Duration;
-  readonly every: Duration;
+  readonly hopping: WindowSize;
+  readonly every: WindowSize;
 }) | (Lateness & {
   readonly sliding: Duration;
 }) | (Lateness & {
@@ -469,6 +512,8 @@ export type WindowResult<K, R> = Flat<{
   readonly start: number;
   readonly end: number;
 } & R>;
+
+export type WindowSize = Duration | `${number}mo`;
 
 export interface WithLate<K, V> {
   readonly late: Stream<K, V>;

@@ -8,7 +8,7 @@ import { connectTo, type Ended, jsonLines, run } from '../command.ts'
 
 it('previews, confirms and resets a stopped application', async () => {
   const records = ['a', 'a', 'a'].map((key) => ({ key, value: '1' }))
-  await using cluster = await createTestCluster({ topics: { orders: { records }, counts: {} } })
+  await using cluster = await createTestCluster({ secured: true, topics: { orders: { records }, counts: {} } })
   const stateDir = await mkdtemp(join(tmpdir(), 'millrace-reset-'))
   onTestFinished(() => rm(stateDir, { recursive: true, force: true }))
   const { admin } = cluster.client
@@ -24,7 +24,7 @@ it('previews, confirms and resets a stopped application', async () => {
   expect(await reset('shop', '--yes')).toMatchObject(failure('it has 1 running worker'))
   await worker.close()
 
-  await admin.deleteRecords([{ topic: 'orders', partition: 0, offset: 1 }])
+  await admin.deleteRecords('orders', 0, 1)
   const deleted = ['shop-totals-changelog', 'shop-topology-offsets', 'shop-topology']
   expect(jsonLines(await reset('shop', '--dry-run', '--json'))).toEqual([
     {

@@ -85,7 +85,7 @@ export function sum<V>(of: (value: V) => number | null | undefined): Reversible<
  */
 export function decimalSum<V>(of: (value: V) => DecimalValue | null | undefined): Reversible<V, string, string> {
   const { add, subtract } = decimal
-  return overTerms((value: V) => add(of(value) ?? 0, 0), {
+  return overTerms<V, string, string, string>((value: V) => add(of(value) ?? 0, 0), {
     kind: 'decimalSum',
     start: () => '0',
     add,

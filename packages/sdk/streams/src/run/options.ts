@@ -23,7 +23,7 @@ export interface SnapshotOptions {
 export interface QueryOptions {
   /** The address or name of this machine at which the other workers reach it. The worker listens only there. */
   readonly host: string
-  /** Default: any free port. */
+  /** The port on which the worker listens. Default: any free one. */
   readonly port?: number
   /**
    * A random text of at least 16 characters that all workers share. It authenticates and encrypts the queries. To

@@ -27,13 +27,8 @@ const INTERNAL = /-(changelog|repartition)$/
  */
 export async function planReset(client: Client, application: string): Promise<ResetPlan> {
   const own = [processedTopic(application).name, topologyTopic(application)]
-  if ((await findTopics(client, [topologyTopic(application)])).length === 0)
-    throw new MillraceError(
-      'REQUEST_REFUSED',
-      `The streams application ${application} does not exist: it has never run on this cluster, or not since its reset.`,
-    )
+  const stored = await findApplication(client, application)
   await checkStopped(client, application)
-  const stored = await storedVersion(client, application)
   const { internalTopics = [], parts = [] } = stored?.description ?? {}
   const current = internalTopics.map(({ name }) => name)
   const listed = await client.admin.listTopics({ authorizedOperations: true })
@@ -66,10 +61,24 @@ export async function resetApplication(client: Client, { application, topics }: 
     if (!(error instanceof KafkaError && error.code === ErrorCode.GROUP_ID_NOT_FOUND)) throw error
   })
   // The topology goes last, because a second attempt finds the other topics by it.
-  for (const topic of topics) {
+  for (const batch of [topics.slice(0, -1), topics.slice(-1)]) {
     await checkStopped(client, application)
-    await admin.deleteTopic(topic)
+    if (batch.length > 0) await admin.deleteTopics(batch)
   }
+}
+
+/** Returns null for an application whose topology a restore has lost. Any topic can be named like a topology. */
+async function findApplication(client: Client, application: string): Promise<StoredVersion | null> {
+  const stored = await storedVersion(client, application).catch((error: unknown) => {
+    if (error instanceof SyntaxError) return null
+    throw error
+  })
+  if (stored?.description.application === application) return stored
+  if ((await findTopics(client, [processedTopic(application).name])).length > 0) return null
+  throw new MillraceError(
+    'REQUEST_REFUSED',
+    `The streams application ${application} does not exist: it has never run on this cluster, or not since its reset.`,
+  )
 }
 
 async function checkStopped({ admin }: Client, application: string): Promise<void> {

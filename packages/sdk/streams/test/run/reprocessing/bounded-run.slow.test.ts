@@ -150,7 +150,7 @@ it('uses neither local state nor snapshots from before a reset', async () => {
   {
     await using _ = await startWorker(cluster, app, { stateDir, snapshots: { to, every: '50ms' } })
     await cluster.records('out', { count: 2 })
-    const manifests = () => readdir(`${to}/app/in-0/manifests`).catch(() => [])
+    const manifests = () => readdir(`${to}/app/in-0/manifests`).catch((): string[] => [])
     await expect.poll(manifests).not.toEqual([])
     const early = await manifests()
     await expect.poll(async () => (await manifests()).some((name) => early.includes(name))).toBe(false)
@@ -182,8 +182,19 @@ it('a reset deletes the topics of dropped steps, and none of another application
   expect(await runToEnd(cluster, daily('old'))).toEqual(['a 9: 1'])
 })
 
+it('a reset leaves topics alone that are only named like a topology', async () => {
+  const named = (value: string) => ({ records: [{ key: 'a', value }] })
+  const topics = { 'empty-topology': {}, 'json-topology': named('{"nodes":3}'), 'text-topology': named('ring') }
+  await using cluster = await startCluster({ topics })
+  for (const name of ['empty', 'json', 'text'])
+    await expect(planReset(cluster.client, name)).rejects.toThrow(`The streams application ${name} does not exist`)
+})
+
 it('a reset changes nothing until its user may delete the group and all topics', async () => {
-  await using cluster = await startCluster({ topics: { in: { ...KEPT, records: [event(9)] }, out: KEPT } })
+  await using cluster = await startCluster({
+    secured: true,
+    topics: { in: { ...KEPT, records: [event(9)] }, out: KEPT },
+  })
   await runToEnd(cluster, daily())
   const { acls, groups } = cluster.client.admin
   const deny = {

@@ -56,7 +56,8 @@ it('any worker answers for all keys, also while tasks move', async () => {
   await balanced(first, second)
   for (const store of ['totals', 'months'])
     expect(await readTotals(second, [...some, 'unknown'], store)).toEqual([...expected, undefined])
-  const listed = await Array.fromAsync(second.store('totals').entries(), ({ key }) => key)
+  const listed: string[] = []
+  for await (const { key } of second.store('totals').entries()) listed.push(key)
   expect(listed.toSorted()).toEqual(KEYS.toSorted())
 
   // Each iteration has read one page of its task when the second worker stops.
