@@ -54,6 +54,24 @@ it('emits the windows that have ended, and leaves the others to the next run', a
   expect(await runToEnd(cluster, daily(), { clock })).toEqual(['a 1: 2', 'b 1: 1', 'c 1: 1', 'd 1: 1'])
 })
 
+it('closes the windows behind other windows, once all tasks have delivered their results', async () => {
+  const records = [9, 6, 1].flatMap((days) => ['a', 'b', 'c', 'd', 'e'].map((key) => event(days, { key })))
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, partitions: 3, records }, out: KEPT } })
+  const app = streams('app', { idle: '10m' })
+  app
+    .stream('in')
+    .repartition('spread')
+    .window({ tumbling: '1d', late: '2d' })
+    .aggregate('daily', { n: count() }, { emit: 'onClose' })
+    .keyBy(() => 'all')
+    .window({ tumbling: '1d' })
+    .aggregate('keys', { n: count() }, { emit: 'onClose' })
+    .map(({ start, n }) => `${(TODAY - start) / DAY}: ${n}`)
+    .to('out')
+  expect(await runToEnd(cluster, app)).toEqual(['6: 5', '9: 5'])
+  expect(await runToEnd(cluster, app, { clock: { now: () => Date.now() + 5 * DAY } })).toEqual(['1: 5'])
+})
+
 it('ends although producers continue, also behind joins and asynchronous steps', async () => {
   const keys = Array.from({ length: 30 }, (_, at) => `k${at}`)
   const rows = { partitions: 2, records: keys.map((key) => ({ key, value: '"k0"' })) }
