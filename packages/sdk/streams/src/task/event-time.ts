@@ -282,6 +282,15 @@ export class RepartitionWatermark implements Watermark {
     }
   }
 
+  /** Whether a timeout will end the wait for an upstream task that is unknown, or was idle before this task started. */
+  get isAwaitingWriters(): boolean {
+    const isAwaited = ({ isRestored, idleFrom, next, expiresAt }: Writer): boolean =>
+      expiresAt < Infinity
+        ? idleFrom === null || next < Infinity
+        : isRestored && idleFrom !== null && this.awaitsWriters
+    return this.writers.values().some(isAwaited)
+  }
+
   /**
    * Notes that a data record has arrived. The partition then counts as active until the next marker. More records of
    * the same upstream commit may follow, and only the marker at the end of that commit tells whether its task is idle.

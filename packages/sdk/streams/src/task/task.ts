@@ -222,6 +222,13 @@ export class Task {
     return this.jobs.isBlocking
   }
 
+  /** Whether nothing more happens unless a record arrives, or the clock of an idle input advances. */
+  get isAtRest(): boolean {
+    const isAwaiting = ({ watermark }: Source): boolean =>
+      'isAwaitingWriters' in watermark && watermark.isAwaitingWriters
+    return !this.hasDue && this.jobs.isFinished && this.pending.isSettled && !this.sources.some(isAwaiting)
+  }
+
   /** Returns whether the entries that have changed since the last commit reach this count or approximate size. */
   changesReach(limit: { readonly count: number; readonly bytes: number }): boolean {
     const stores = [...this.stores.values()]

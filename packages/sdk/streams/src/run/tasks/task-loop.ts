@@ -278,8 +278,7 @@ export class TaskLoop implements Disposable {
   }
 
   private get isAtRest(): boolean {
-    const { hasDue, jobs, pending } = this.task
-    return !hasDue && jobs.isFinished && pending.isSettled && this.inputs.unread.length === 0
+    return this.task.isAtRest && this.inputs.unread.length === 0
   }
 
   private get isDue(): boolean {

@@ -2,7 +2,9 @@ import { AuthorizationError, createClient, json } from '@millrace/client'
 import { type App, count, planReset, resetApplication, type RunOptions, streams } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { readdir } from 'node:fs/promises'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { Inputs } from '../../../src/run/input/inputs.ts'
+import { readWatermarks } from '../../../src/run/resume/offset-metadata.ts'
 import { startCluster, startWorker, stateFolder } from '../workers.ts'
 
 const DAY = 86_400_000
@@ -70,6 +72,34 @@ it('closes the windows behind other windows, once all tasks have delivered their
     .to('out')
   expect(await runToEnd(cluster, app)).toEqual(['6: 5', '9: 5'])
   expect(await runToEnd(cluster, app, { clock: { now: () => Date.now() + 5 * DAY } })).toEqual(['1: 5'])
+})
+
+it('emits its windows although their task restarts after it has committed the last marker', async () => {
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, records: [event(9)] }, out: KEPT } })
+  const app = streams('app', { idle: '5s' })
+  const days = app.stream('in').repartition('spread').window({ tumbling: '1d' })
+  days
+    .aggregate('daily', { n: count() }, { emit: 'onClose' })
+    .map(({ n }) => n)
+    .to('out')
+  // The window's task sees no end of its topic, and so closes nothing, until it has restarted.
+  const unread = Reflect.getOwnPropertyDescriptor(Inputs.prototype, 'unread')?.get as (this: Inputs) => string[]
+  const topic = 'app-spread-repartition'
+  let first: Inputs | undefined
+  const spy = vi.spyOn(Inputs.prototype, 'unread', 'get').mockImplementation(function (this: Inputs) {
+    if (this.offsets[0]?.topic === topic) first ??= this
+    return this === first ? [topic] : unread.call(this)
+  })
+  onTestFinished(() => spy.mockRestore())
+  const results = runToEnd(cluster, app)
+  const hasIdleWriter = async (): Promise<boolean> => {
+    const commits = (await cluster.client.admin.groups.offsets('app')).filter((commit) => commit.topic === topic)
+    const writers = commits.flatMap(readWatermarks).flatMap(([, times]) => Object.values(times))
+    return writers.some(([, idleFrom]) => idleFrom !== null)
+  }
+  await expect.poll(hasIdleWriter, { timeout: 60_000 }).toBe(true)
+  first?.['fail'](Object.assign(new Error('planned failure'), { retriable: true }))
+  expect(await results).toEqual(['1'])
 })
 
 it('ends although producers continue, also behind joins and asynchronous steps', async () => {
