@@ -1,4 +1,4 @@
-/// <reference lib="esnext.temporal" />
+import { TimeZone } from './time-zone.ts'
 import type { WindowBounds } from './window-bounds.ts'
 
 /** The mean length of each unit, from which the period of a time is estimated. */
@@ -24,9 +24,9 @@ export interface CalendarOptions {
  */
 export class CalendarWindows implements WindowBounds {
   private readonly options: CalendarOptions
-  private readonly zone: string
+  private readonly zone: TimeZone
   /** The local time at which period 0 starts. */
-  private readonly origin: Temporal.PlainDateTime
+  private readonly origin: number
   private readonly originMs: number
   private readonly unitMs: number
   private readonly starts = new Map<number, number>()
@@ -35,14 +35,10 @@ export class CalendarWindows implements WindowBounds {
   constructor(options: CalendarOptions) {
     const { zone, unit, alignMs } = options
     this.options = options
-    // Intl knows aliases such as `PST`, which Temporal rejects.
-    this.zone = new Intl.DateTimeFormat('en', { timeZone: zone }).resolvedOptions().timeZone
-    this.origin =
-      alignMs === undefined
-        ? new Temporal.PlainDateTime(1970, 1, 1)
-        : Temporal.Instant.fromEpochMilliseconds(alignMs).toZonedDateTimeISO(this.zone).toPlainDateTime()
-    this.originMs = this.start(0)
+    this.zone = new TimeZone(zone)
+    this.origin = alignMs === undefined ? 0 : this.zone.clockAt(alignMs)
     this.unitMs = UNIT_MS[unit]
+    this.originMs = this.start(0)
   }
 
   lastStart(time: number): number {
@@ -85,11 +81,18 @@ export class CalendarWindows implements WindowBounds {
     const known = this.starts.get(period)
     if (known !== undefined) return known
     if (this.starts.size >= MAX_STARTS) this.starts.clear()
-    const local = this.origin.add({ [this.options.unit]: period })
-    // A local time that a clock change repeats counts at its first occurrence, and one that it skips at the change.
-    const first = local.toZonedDateTime(this.zone, { disambiguation: 'earlier' })
-    const start = first.toPlainDateTime().equals(local) ? first : (first.getTimeZoneTransition('next') ?? first)
-    this.starts.set(period, start.epochMilliseconds)
-    return start.epochMilliseconds
+    const { origin } = this
+    const local = this.options.unit === 'months' ? addMonths(origin, period) : origin + period * this.unitMs
+    const start = this.zone.firstTime(local)
+    this.starts.set(period, start)
+    return start
   }
+}
+
+/** In a month that lacks the day, the result is on its last one. */
+function addMonths(time: number, months: number): number {
+  const date = new Date(time)
+  const day = date.getUTCDate()
+  date.setUTCMonth(date.getUTCMonth() + months + 1, 0)
+  return date.setUTCDate(Math.min(day, date.getUTCDate()))
 }
