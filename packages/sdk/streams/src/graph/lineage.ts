@@ -21,6 +21,17 @@ export class Lineage {
     return topicsReadBy([...this.nodes.values()])
   }
 
+  /** The topics that are written, apart from the internal ones. */
+  get outputs(): string[] {
+    const written = [...this.nodes.values()].flatMap(({ type, topic }) => (type === 'write' && topic) || [])
+    return [...new Set(written)].filter((topic) => !this.repartitions.has(topic))
+  }
+
+  /** The outputs that the application also reads, into steps that count each record. */
+  get countedOutputs(): string[] {
+    return this.outputs.filter((topic) => this.countingFrom(topic).length > 0)
+  }
+
   /**
    * For each input of a step, returns the nearest upstream topics, which are the ones that the step's task reads. The
    * step's state is partitioned like these topics.

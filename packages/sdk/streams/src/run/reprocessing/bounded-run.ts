@@ -1,6 +1,8 @@
 import { isRetriable, MillraceError } from '@millrace/base'
 import type { Client, TopicPartition } from '@millrace/client'
 import { sleep } from '@millrace/client/internal'
+import { describe } from '../../graph/describe.ts'
+import { Lineage } from '../../graph/lineage.ts'
 import type { Topology } from '../../graph/topology.ts'
 import type { Feed, InputPosition } from '../input/input.ts'
 import { leaderless } from '../input/logs.ts'
@@ -121,6 +123,17 @@ export class BoundedRun {
     const ends = this.ends.get(topic)
     return ends === undefined ? Infinity : (ends[partition] ?? 0)
   }
+}
+
+/** Throws if an input is not complete at the start of the run, because the run itself adds to it. */
+export function checkHasEnd(topology: Topology): void {
+  const [topic] = new Lineage(describe(topology)).countedOutputs
+  if (topic === undefined) return
+  throw new MillraceError(
+    'CONFIG_INVALID',
+    `${topology.name} cannot run with until: 'end', because it reads its own output ${topic}, and would end without those records.`,
+    { fix: 'Pass the stream on directly instead of reading that topic, or remove the option until.' },
+  )
 }
 
 /** The ends include open transactions, which may hide committed records from before the run. */

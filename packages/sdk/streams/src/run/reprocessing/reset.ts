@@ -1,4 +1,4 @@
-import { ErrorCode, listText, MillraceError, pluralize } from '@millrace/base'
+import { ErrorCode, listText, MillraceError, namedCommand, pluralize } from '@millrace/base'
 import { type Client, KafkaError, type TopicListing } from '@millrace/client'
 import type { StoredVersion } from '../../graph/history.ts'
 import { Lineage } from '../../graph/lineage.ts'
@@ -23,31 +23,43 @@ const INTERNAL = /-(changelog|repartition)$/
 
 /**
  * Finds what a reset of an application deletes, and changes nothing. Rejects with `MillraceError` if there is no such
- * application, if one of its workers runs, or if the user may not delete one of its topics.
+ * application, if one of its workers runs, if it would count its own results twice, or if the user may not delete one
+ * of its topics.
  */
 export async function planReset(client: Client, application: string): Promise<ResetPlan> {
-  const own = [processedTopic(application).name, topologyTopic(application)]
   const stored = await findApplication(client, application)
   await checkStopped(client, application)
-  const { internalTopics = [], parts = [] } = stored?.description ?? {}
-  const current = internalTopics.map(({ name }) => name)
+  const lineage = stored && new Lineage(stored.description)
+  await checkEmpty(client, application, lineage?.countedOutputs ?? [])
+  const current = stored?.description.internalTopics.map(({ name }) => name) ?? []
   const listed = await client.admin.listTopics({ authorizedOperations: true })
   const names = listed.map(({ name }) => name)
   const others = names.filter((name) => name.startsWith(`${application}-`) && INTERNAL.test(name))
-  const wanted = [...current, ...(stored ? others.filter((name) => isOfDroppedStep(name, stored, names)) : []), ...own]
+  const dropped = stored ? others.filter((name) => isOfDroppedStep(name, stored, names)) : []
+  const wanted = inDeletionOrder(application, [...current, ...dropped])
   // Unlike the list, this rejects for a topic that the user may not see.
   const existing = new Set((await findTopics(client, wanted)).map(({ name }) => name))
   const topics = [...new Set(wanted)].filter((name) => existing.has(name))
   checkMayDelete(listed.filter(({ name }) => existing.has(name)))
-  const written = parts.flatMap(({ nodes }) => nodes.flatMap(({ type, topic }) => (type === 'write' && topic) || []))
-  const isPublic = (topic: string): boolean => !current.includes(topic)
   return {
     application,
     topics,
     kept: names.filter((name) => name === lateTopic(application) || (others.includes(name) && !existing.has(name))),
-    inputs: stored ? new Lineage(stored.description).topics.filter(isPublic) : [],
-    outputs: [...new Set(written)].filter(isPublic),
+    inputs: lineage?.topics.filter((topic) => !current.includes(topic)) ?? [],
+    outputs: lineage?.outputs ?? [],
   }
+}
+
+/**
+ * Wherever a reset is interrupted, a worker must either refuse to start or compute right results. Records on their way
+ * and saved offsets therefore go before the state that they belong to. The topology goes last, because a second attempt
+ * finds the other topics by it.
+ */
+function inDeletionOrder(application: string, ofSteps: readonly string[]): string[] {
+  const { repartitions = [], changelogs = [] } = Object.groupBy(ofSteps, (topic) =>
+    topic.endsWith('-repartition') ? 'repartitions' : 'changelogs',
+  )
+  return [...repartitions, processedTopic(application).name, ...changelogs, topologyTopic(application)]
 }
 
 /**
@@ -60,10 +72,9 @@ export async function resetApplication(client: Client, { application, topics }: 
   await admin.groups.delete(application).catch((error: unknown) => {
     if (!(error instanceof KafkaError && error.code === ErrorCode.GROUP_ID_NOT_FOUND)) throw error
   })
-  // The topology goes last, because a second attempt finds the other topics by it.
-  for (const batch of [topics.slice(0, -1), topics.slice(-1)]) {
+  for (const topic of topics) {
     await checkStopped(client, application)
-    if (batch.length > 0) await admin.deleteTopics(batch)
+    await admin.deleteTopics([topic])
   }
 }
 
@@ -88,6 +99,20 @@ async function checkStopped({ admin }: Client, application: string): Promise<voi
   throw new MillraceError('REQUEST_REFUSED', `${application} cannot be reset, because it has ${workers}.`, {
     fix: 'Stop all workers, and repeat the reset. A worker that has crashed counts until its session timeout.',
   })
+}
+
+/** The application writes these topics again, and would count both the old and the new records. */
+async function checkEmpty(client: Client, application: string, outputs: readonly string[]): Promise<void> {
+  for (const { name } of await findTopics(client, outputs)) {
+    const firsts = await client.admin.topicOffsets(name, 'earliest')
+    const ends = await client.admin.topicOffsets(name, 'latest')
+    if (ends.every((end, partition) => end !== null && end === firsts[partition])) continue
+    throw new MillraceError(
+      'REQUEST_REFUSED',
+      `After a reset, ${application} would count the records of ${name} twice, because it both writes and reads that topic.`,
+      { fix: `Run "${namedCommand('topic delete-records', name, '--before latest')}", and repeat the reset.` },
+    )
+  }
 }
 
 /** Half a reset would leave an application that can neither continue nor start over. */

@@ -168,7 +168,8 @@ function localOffsets(facts: ResumeFacts, inputs: readonly Input[]): StatePositi
   const { topology, subTopology, partition, position, since, ids, unapplied } = facts
   const own = ownTopics(facts)
   const kept = own.filter((topic) => position.topicIds[topic] === ids.get(topic))
-  const offsets = kept.length === 0 && facts.isTopologyNew ? {} : position.offsets
+  const deleted = own.filter((topic) => position.topicIds[topic] !== undefined && !kept.includes(topic))
+  const offsets = kept.length === 0 && (facts.isTopologyNew || deleted.length > 0) ? {} : position.offsets
   // A task without offsets has either lost them or is new. A new task skips the checks below, because its changelogs
   // may hold records of dropped steps with the same names. A task is new only if all of these are true:
   // - Other tasks still have offsets.
@@ -181,7 +182,6 @@ function localOffsets(facts: ResumeFacts, inputs: readonly Input[]): StatePositi
   if (!mayHaveRun || inputs.some(({ commit }) => commit !== undefined)) return offsets
   const expired = `The group ${topology.name} has no offsets for partition ${partition} any more`
   const fix = `${SET_OFFSETS} Or delete ${START_OVER}`
-  const deleted = own.filter((topic) => position.topicIds[topic] !== undefined && !kept.includes(topic))
   if (deleted.length > 0 && kept.length > 0)
     refuse(`${expired}, and ${deleted.join(' and ')} was deleted, but not ${kept.join(' and ')}.`, fix)
   // A recreated input can safely be read from the start, because the state contains none of its records.
@@ -189,7 +189,7 @@ function localOffsets(facts: ResumeFacts, inputs: readonly Input[]): StatePositi
     !own.includes(topic) && isOfDeletedTopic(facts, last) && position.topicIds[topic] !== topicId
   const problem = `the state in ${unapplied} contains records that it has processed. They would be counted twice.`
   if (unapplied !== null && !inputs.every(isNew)) refuse(`${expired}, but ${problem}`, fix)
-  return deleted.length === 0 ? offsets : {}
+  return offsets
 }
 
 function findStart(
