@@ -100,6 +100,12 @@ export function lateTopic(application: string): string {
   return `${topologyTopic(application)}-late`
 }
 
+/** Whether a sub-topology writes to the `lateTopic`. With `from`, its streams can find records late too. */
+export function keepsLate({ from }: Pick<Topology, 'from'>, part: Pick<SubTopology, 'nodes'>): boolean {
+  const isStream = (node: Node): boolean => node.kind === 'source' && node.role === 'stream'
+  return part.nodes.some((node) => dropsLate(part, node) || (from !== undefined && isStream(node)))
+}
+
 /** Whether a step can find records late, and nothing reads its output `late`. */
 export function dropsLate({ nodes }: Pick<SubTopology, 'nodes'>, step: Node): boolean {
   const isRead = nodes.flatMap(inputsOf).some(({ node, output }) => node === step.name && output === 'late')

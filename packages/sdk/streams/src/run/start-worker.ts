@@ -5,8 +5,8 @@ import { planPlacements } from './partitions/choose-placement.ts'
 import type { Plan } from './partitions/counts.ts'
 import { Placements } from './partitions/placements.ts'
 import { QueryPeers } from './state/query-peers.ts'
-import { BoundedRun } from './reprocessing/bounded-run.ts'
-import { checkStart, skipToStart } from './reprocessing/start-time.ts'
+import { BoundedRun, checkHasEnd } from './reprocessing/bounded-run.ts'
+import { checkRetained, checkStart, skipToStart } from './reprocessing/start-time.ts'
 import { prepareSchemas } from './versions/schema-check.ts'
 import { agreeOnSecret, checkNames, checkTopology, type StartOptions } from './versions/stored-topology.ts'
 import type { TaskDeps } from './tasks/task-deps.ts'
@@ -23,6 +23,7 @@ export async function startWorker(
   options: RunOptions,
 ): Promise<Worker> {
   const settings = runSettings(world, options, given.name)
+  if (settings.until !== undefined) checkHasEnd(given)
   const { client, release } = openClient(settings.connection, given.name)
   let worker: Worker | null = null
   let peers: QueryPeers | null = null
@@ -38,6 +39,7 @@ export async function startWorker(
       storeSchemas = await prepareSchemas(client, topology, 'worker')
       plan = await planPlacements({ client, topology, settings }, stored?.placements)
       await prepareTopics(client, topology, settings, { stored, plan })
+      if (isNew && settings.onOutOfRange === 'fail') await checkRetained(client, topology)
     }
     const versions = await checkTopology(client, { ...given, from: settings.from }, { ...settings, prepare })
     const placements = new Placements({ world, client, topology: versions.topology, settings })

@@ -15,7 +15,7 @@ import { incompatibleError } from '../graph/incompatibilities.ts'
 import type { RunSettings } from './options.ts'
 import { wasSetManually } from './resume/offset-metadata.ts'
 import { processedTopic } from './resume/processed-offsets.ts'
-import { changelogTopic, dropsLate, lateTopic, type SubTopology, type Topology, taskId } from '../graph/topology.ts'
+import { changelogTopic, keepsLate, lateTopic, type SubTopology, type Topology, taskId } from '../graph/topology.ts'
 import { checkCounts, countPartitions, type PartitionCounts, type Plan } from './partitions/counts.ts'
 
 /**
@@ -74,7 +74,7 @@ export async function prepareTopics(
         fix: 'A record that keeps failing would be copied without end. Set onError.deadLetter to another topic.',
       },
     )
-  const late = topology.nodes.some((node) => dropsLate(topology, node)) ? lateTopic(topology.name) : null
+  const late = keepsLate(topology, topology) ? lateTopic(topology.name) : null
   const deadLetters = [deadLetterTopic, late].flatMap((name) =>
     name === null ? [] : { name, configs: { ...DEAD_LETTER_CONFIGS, ...ANY_TIME, ...LARGE } },
   )

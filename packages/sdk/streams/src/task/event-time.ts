@@ -4,8 +4,6 @@ import { assert } from '@millrace/base'
 import type { RecordHeader } from '@millrace/client'
 
 const DAY_MS = 86_400_000
-/** How far an event time can be ahead of the clock without counting as wrong. */
-export const PLAUSIBLE_MS = DAY_MS
 /**
  * An idle input still holds back the watermark if an upstream timer will soon send it a result. "Soon" means within the
  * input's `delayMs` plus this time. Without the limit, a timer that is a month away would stall the other inputs.
@@ -27,7 +25,7 @@ export interface Clock {
  * advance watermarks, expire state or wait for timers.
  */
 export function isPlausible(time: number, realTime: number): boolean {
-  return time <= realTime + PLAUSIBLE_MS
+  return time <= realTime + DAY_MS
 }
 
 /** The default of `message.timestamp.after.max.ms`. */
@@ -178,6 +176,11 @@ export class InputWatermark implements Watermark {
     const isEmpty = this.time === -Infinity
     this.idleAt = isEmpty ? now : Math.min(idleFrom ?? Infinity, now + idleMs)
     this.lagMs = this.backlogLagMs = isEmpty ? 0 : Math.max(0, this.idleAt - idleMs - this.time)
+  }
+
+  /** The highest event time that any partition of this input has reached. */
+  get highestTime(): number {
+    return this.time
   }
 
   record(eventTime: number, writtenAt: number, { now, realTime }: Clock, _partition?: number): void {

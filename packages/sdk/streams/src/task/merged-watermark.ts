@@ -47,6 +47,10 @@ export class MergedWatermark extends InputWatermark {
     this.unread = this.partitions.map(() => true)
   }
 
+  override get highestTime(): number {
+    return this.highest.time
+  }
+
   override record(eventTime: number, writtenAt: number, clock: Clock, partition = 0): void {
     if (!isPlausible(eventTime, clock.realTime)) return
     const idleAt = clock.now + this.timeoutMs

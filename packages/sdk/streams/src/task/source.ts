@@ -51,18 +51,21 @@ export class Source {
    */
   readonly keepMs: number
   private readonly from: number
+  private readonly late: (row: Row) => void
   private readonly partition = { hasUnread: true }
   /** Caches the record that `eventTime` decoded, until `read` consumes it. */
   private head: { readonly record: ConsumedRecord; readonly row: Row | null } | null = null
 
-  constructor(node: SourceNode, task: TaskOptions) {
+  /** `late` gets the events before `from` that arrive after later ones. */
+  constructor(node: SourceNode, task: TaskOptions, late: (row: Row) => void) {
     const { subTopology, now, idleMs, commitMs = 0, times, writers, merged, trustsTimestamps, completeUntil } = task
     // Make the idle timeout cover two commit intervals. A record reaches a repartition topic's readers only when it is
     // committed. With a shorter timeout, the input could be declared idle, and windows closed, while a record is still
     // waiting for that commit.
     const timeoutMs = node.at === 'arrival' ? ARRIVAL_IDLE_MS + 2 * commitMs : Math.max(idleMs, 2 * commitMs)
     const options = { now, idleMs: timeoutMs, times: times?.[node.name] ?? {}, trustsTimestamps, completeUntil }
-    this.from = task.from?.get(node.topic) ?? -Infinity
+    this.from = (node.role === 'stream' ? task.from?.get(node.topic) : undefined) ?? -Infinity
+    this.late = late
     const value = SmallJson.for(node.value, { keepsTypes: node.role === 'repartition' })
     this.node = { ...node, key: SmallJson.for(node.key, { keepsTypes: false }), value }
     this.keepMs = node.role === 'repartition' ? -Infinity : maxRetention(node, subTopology)
@@ -123,7 +126,7 @@ export class Source {
   }
 
   /**
-   * Decodes a record into a row. Returns null for a marker, a tombstone that a stream skips, or an event before
+   * Decodes a record into a row. Returns null for a marker, a tombstone that a stream skips, or a record before
    * `from`. Format errors are thrown.
    */
   read(record: ConsumedRecord, clock: Clock): Row | null {
@@ -140,15 +143,25 @@ export class Source {
       watermark.marker(isPlausible(time ?? 0, clock.realTime) ? marker : { from, time: null, isIdle }, now)
     } else {
       let time = -Infinity
+      const hasStarted = node.at !== 'arrival' && watermark.highestTime >= this.from
+      // A record without an event time of its own counts by its timestamp, unless it follows the start.
+      const isEarlier = !hasStarted && record.timestamp >= 0 && record.timestamp < this.from
       if (isForeign(record)) time = node.at === 'arrival' ? now : this.eventTime(record, clock.realTime)
       else {
         this.head = null
-        row = head?.record === record ? head.row : readRow(node, record, Math.max(now, watermark.time))
+        try {
+          row = head?.record === record ? head.row : readRow(node, record, Math.max(now, watermark.time))
+        } catch (error) {
+          if (!isEarlier || isEnvironmentError(error)) throw error
+        }
         time = row?.timestamp ?? time
       }
       const hasTime = time > -Infinity && (record.value !== null || (node.role !== 'stream' && row !== null))
       if (hasTime) watermark.record(time, node.at === 'arrival' ? time : record.timestamp, clock, record.partition)
-      if ((node.at === 'arrival' ? record.timestamp : time) < this.from) row = null
+      if (row !== null && (record.value === null || node.at === 'arrival' ? isEarlier : time < this.from)) {
+        if (hasStarted) this.late(row)
+        row = null
+      }
     }
     watermark.update(clock, this.partition)
     return row

@@ -109,7 +109,7 @@ export class Task {
     this.keyId = (key) => keyText(this.equalKey(key))
     this.changes = new Changes(this.keyId)
     this.sinks = subTopology.sinks
-    this.sources = subTopology.sources.map((node) => new Source(node, options))
+    this.sources = subTopology.sources.map((node) => new Source(node, options, (row) => this.keepLate(node.name, row)))
     this.ordering = joinedFirst(this.sources, subTopology)
     this.watermarks = stepWatermarks(this.sources, options)
     this.orderedWatermarks = [...this.watermarks.values()]
@@ -324,8 +324,7 @@ export class Task {
     const joined = new Set(options.subTopology.steps.flatMap(({ reads }) => (reads.includes(node.name) ? reads : [])))
     joined.delete(node.name)
     const late = dropsLate(options.subTopology, node)
-      ? (row: Row): void =>
-          host.late?.(new StepError(node.name, { record: row, input: errors.input }, 'the record is late'))
+      ? undefined
       : forwarder(options.subTopology, { node: node.name, output: 'late' }, receivers)
     const context: StepContext = {
       partition: options.partition,
@@ -334,10 +333,7 @@ export class Task {
       store: <K, V>(name: string) => (this.stores.get(name) ?? host.global(name)) as Store<K, V>,
       hasStore: (name) => this.stores.has(name),
       receiver: (name) => receivers.get(name) as Receive,
-      late: (row) => {
-        context.count('late')
-        late(row)
-      },
+      late: (row) => this.keepLate(node.name, row, late),
       emitEach: this.fanOut.createEmitter(node),
       adopting: this.adopting,
       lookups: { failure: null, needsHeaders: false },
@@ -370,6 +366,14 @@ export class Task {
     const receive = node.create(context)
     if (timers.isUsed) this.timers.unshift(timers)
     return errors.guard(node.name, receive, tombstoneReceiver(node, options.subTopology, context))
+  }
+
+  /** Counts a late record, and passes it to the reader of the output `late`, or else to the host. */
+  private keepLate(node: string, row: Row, reader?: (row: Row) => void): void {
+    const counters = (this.stepCounters[node] ??= {})
+    counters['late'] = (counters['late'] ?? 0) + 1
+    if (reader !== undefined) reader(row)
+    else this.host.late?.(new StepError(node, { record: row, input: this.errors.input }, 'the record is late'))
   }
 
   private scan<K>(name: string, { host, pageSize = 256, sampleKeys }: TaskOptions): KeyScan<K> {

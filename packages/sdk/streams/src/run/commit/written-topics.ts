@@ -8,7 +8,7 @@ import {
   KafkaError,
   SendAllError,
 } from '@millrace/client'
-import { changelogTopic, dropsLate, lateTopic, type SubTopology } from '../../graph/topology.ts'
+import { changelogTopic, keepsLate, lateTopic, type SubTopology, type Topology } from '../../graph/topology.ts'
 import { StepError } from '../../task/step-error.ts'
 import { UnstorableError } from '../../task/store.ts'
 import { batchBytes, NO_LIMITS, RefusedError, type TopicLimits } from '../../task/topic-limits.ts'
@@ -31,12 +31,12 @@ const UNKNOWN_RETENTION_MS = 7 * 86_400_000
 /** The topics that the tasks of a sub-topology write to. */
 export function writtenBy(
   subTopology: SubTopology,
-  application: string,
+  topology: Topology,
   { deadLetterTopic }: Pick<RunSettings, 'deadLetterTopic'>,
 ): string[] {
   const deadLetters = deadLetterTopic === null ? [] : [deadLetterTopic]
-  const changelogs = subTopology.stores.map((store) => changelogTopic(application, store))
-  const late = subTopology.steps.some((step) => dropsLate(subTopology, step)) ? [lateTopic(application)] : []
+  const changelogs = subTopology.stores.map((store) => changelogTopic(topology.name, store))
+  const late = keepsLate(topology, subTopology) ? [lateTopic(topology.name)] : []
   return [...new Set([...subTopology.sinks.map(({ topic }) => topic), ...changelogs, ...deadLetters, ...late])]
 }
 

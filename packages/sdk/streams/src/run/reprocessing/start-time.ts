@@ -1,13 +1,13 @@
 // The option `from` of `app.run`. It is a fact of the application's state, and so is stored with the topology.
-import { MillraceError, namedCommand } from '@millrace/base'
+import { MillraceError, namedCommand, pluralize } from '@millrace/base'
 import type { Client, NewOffset } from '@millrace/client'
 import { describe, type Description } from '../../graph/describe.ts'
 import { Lineage } from '../../graph/lineage.ts'
 import type { Topology } from '../../graph/topology.ts'
-import { PLAUSIBLE_MS } from '../../task/event-time.ts'
+import { leaderless } from '../input/logs.ts'
 import { isRunning } from '../versions/stored-topology.ts'
 
-/** Returns `from` for each input that it applies to. A lookup needs the earlier values of its other side. */
+/** Returns `from` for each input that it applies to. A join needs the earlier values of its other side. */
 export function startTimes(topology: Topology): ReadonlyMap<string, number> {
   const { from } = topology
   if (from === undefined) return new Map()
@@ -15,11 +15,10 @@ export function startTimes(topology: Topology): ReadonlyMap<string, number> {
   const versions = [...lineage.steps.values()].flatMap((step) =>
     step.type === 'asOf' ? (lineage.originTopics(step)[1] ?? []) : [],
   )
-  const sources = topology.parts.flatMap((part) => part.sources)
-  const isStream = (topic: string): boolean => sources.every((own) => own.topic !== topic || own.role === 'stream')
-  return new Map(
-    lineage.topics.flatMap((topic) => (isStream(topic) && !versions.includes(topic) ? [[topic, from]] : [])),
-  )
+  const isRows = (topic: string): boolean =>
+    lineage.fedBy([topic]).some(({ type }) => type === 'table') && lineage.countingFrom(topic).length === 0
+  const streams = topology.parts.flatMap(({ sources }) => sources).filter(({ role }) => role === 'stream')
+  return new Map(streams.flatMap(({ topic }) => (versions.includes(topic) || isRows(topic) ? [] : [[topic, from]])))
 }
 
 /** Throws if a worker asks for another start than the one from which the state is computed. */
@@ -35,24 +34,54 @@ export function checkStart({ application, from }: Description, wanted: number | 
   )
 }
 
+/** Throws if an input may have lost records since `from`, so that partial results would replace complete ones. */
+export async function checkRetained(client: Client, topology: Topology): Promise<void> {
+  const { outputs } = new Lineage(describe(topology))
+  for (const [topic, from] of await unreadInputs(client, topology)) {
+    if (outputs.includes(topic)) continue
+    const starts = await findStarts(client, topic, from)
+    for (const [partition, first] of (await client.admin.topicOffsets(topic, 'earliest')).entries()) {
+      if (first === null) throw leaderless(topic, partition)
+      if (first === 0 || first < (starts[partition] ?? 0)) continue
+      throw new MillraceError(
+        'REQUEST_REFUSED',
+        `${topology.name} may miss events since ${new Date(from).toISOString()}: partition ${partition} of ${topic} has lost its first ${pluralize(first, 'record')}, and has none from before that time.`,
+        { fix: "Choose a later from. To start with the records that remain, set onOutOfRange to 'earliest' once." },
+      )
+    }
+  }
+}
+
 /**
- * Moves a new application past the records that were written too early to have an event time of `from` or later. This
- * only saves reads, because the sources leave out the earlier events themselves.
+ * Moves a new application past the records before `from`, which only saves reads. Brokers can search only by timestamp,
+ * so a topic is read in full if a function gives its event times, or if it is also a table.
  */
 export async function skipToStart(client: Client, topology: Topology): Promise<void> {
-  if (topology.from === undefined) return
   const [{ admin }, { name }] = [client, topology]
-  const committed = await admin.groups.offsets(name)
+  const sources = topology.parts.flatMap((part) => part.sources)
   const offsets: NewOffset[] = []
-  for (const [topic, from] of startTimes(topology)) {
-    if (committed.some((commit) => commit.topic === topic)) continue
-    const found = await admin.topicOffsets(topic, { timestamp: Math.max(0, from - PLAUSIBLE_MS) })
-    for (const [partition, offset] of found.entries())
-      if (offset !== null && offset > 0) offsets.push({ topic, partition, offset })
+  for (const [topic, from] of await unreadInputs(client, topology)) {
+    if (sources.some((own) => own.topic === topic && (own.role !== 'stream' || typeof own.at === 'function'))) continue
+    for (const [partition, offset] of (await findStarts(client, topic, from)).entries())
+      if (offset > 0) offsets.push({ topic, partition, offset })
   }
   if (offsets.length === 0) return
   await admin.groups.alterOffsets(name, offsets).catch(async (error: unknown) => {
     // Another worker that starts at the same time has been faster.
     if (!(await isRunning(client, name))) throw error
   })
+}
+
+/** Returns the offset of each partition before which all timestamps are earlier than `from`. */
+async function findStarts({ admin }: Client, topic: string, from: number): Promise<number[]> {
+  // The ends come first, so that they include no record that the search has missed.
+  const ends = await admin.topicOffsets(topic, 'latest')
+  const found = await admin.topicOffsets(topic, { timestamp: from })
+  return found.map((offset, partition) => offset ?? ends[partition] ?? 0)
+}
+
+/** Like `startTimes`, without the inputs for which an operator or another worker has set the group's offsets. */
+async function unreadInputs({ admin }: Client, topology: Topology): Promise<[topic: string, from: number][]> {
+  const committed = topology.from === undefined ? [] : await admin.groups.offsets(topology.name)
+  return [...startTimes(topology)].filter(([topic]) => committed.every((commit) => commit.topic !== topic))
 }

@@ -106,10 +106,14 @@ export class Failures {
   /** Keeps a late record, in the form of a dead letter. */
   keepLate(error: StepError): void {
     const topic = lateTopic(this.deps.topology.name)
+    const { step } = error
     // One warning for each step is enough, because the metrics count the records.
-    if (!this.lateSteps.has(error.step))
-      this.deps.settings.log.warn({ step: error.step }, `late records are written to ${topic}: raise the option late`)
-    this.lateSteps.add(error.step)
+    if (!this.lateSteps.has(step)) {
+      const isSource = this.deps.subTopology.sources.some(({ name }) => name === step)
+      const advice = isSource ? 'their events are earlier than the option from' : 'raise the option late'
+      this.deps.settings.log.warn({ step }, `late records are written to ${topic}: ${advice}`)
+    }
+    this.lateSteps.add(step)
     // It would only be late again, after the earlier steps had counted it twice.
     this.write(topic, error, { sentBackWith: null })
   }

@@ -105,7 +105,7 @@ export class TaskRunner {
     const { topology, subTopology, partition, settings } = deps
     this.deps = deps
     this.subTopology = subTopology
-    this.written = new WrittenTopics(deps, writtenBy(subTopology, topology.name, settings), settings.log)
+    this.written = new WrittenTopics(deps, writtenBy(subTopology, topology, settings), settings.log)
     const id = taskId(subTopology, partition)
     this.status = { id, state: 'starting', recordsToRestore: 0, error: null }
     this.ended = this.run().then(() => this.leaveStopMark())

@@ -5,6 +5,7 @@ import { readdir } from 'node:fs/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { Inputs } from '../../../src/run/input/inputs.ts'
 import { readWatermarks } from '../../../src/run/resume/offset-metadata.ts'
+import { State } from '../../../src/run/state/state.ts'
 import { startCluster, startWorker, stateFolder } from '../workers.ts'
 
 const DAY = 86_400_000
@@ -163,14 +164,137 @@ it('starts from a time only after a reset, and keeps leaving out earlier events'
   await expect(runToEnd(cluster, daily(), { from })).rejects.toThrow('has already run from the beginning of its inputs')
   expect(await runToEnd(cluster, daily(), { stateDir })).toEqual([])
   await reset(cluster)
-  // A worker that read this record would fail.
-  const app = daily()
-  app.stream('in', { value: json<number>(), at: (time) => (time === TODAY - 20 * DAY ? Number.NaN : time) })
-  expect(await runToEnd(cluster, app, { stateDir, from })).toEqual(['a 8: 2'])
+  expect(await runToEnd(cluster, daily(), { stateDir, from })).toEqual(['a 8: 2'])
   await cluster.send('in', [event(9, { key: 'b' }), event(5)])
   expect(await runToEnd(cluster, daily(), { stateDir })).toEqual(['a 5: 1'])
   expect(await runToEnd(cluster, daily(), { stateDir, from })).toEqual([])
   await expect(runToEnd(cluster, daily(), { from: Date.now() + DAY })).rejects.toThrow('from must be a past time')
+})
+
+it('finds the events after the start however early they were written', async () => {
+  const records = [event(5, { writtenDaysAgo: 30 }), event(20), event(5)]
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, records }, out: KEPT } })
+  expect(await runToEnd(cluster, daily(), { from: TODAY - 8 * DAY })).toEqual(['a 5: 2'])
+})
+
+it('does not read the records before the start if their timestamps are the event times', async () => {
+  const records = [event(20), event(8.5), event(8), event(5)]
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, records }, out: KEPT } })
+  const decode = vi.fn((bytes: Uint8Array) => Buffer.from(bytes).toString())
+  const app = streams('app')
+  app.stream('in', { value: { decode, encode: (text: string) => Buffer.from(text) } }).to('out')
+  expect(await runToEnd(cluster, app, { from: TODAY - 8 * DAY })).toEqual([event(8).value, event(5).value])
+  expect(decode).toHaveBeenCalledTimes(2)
+})
+
+it.for(['timestamp', 'arrival'] as const)(
+  'starts after the last record of a stream that is timed by %s',
+  async (at) => {
+    await using cluster = await startCluster({ topics: { in: { ...KEPT, records: [event(9), event(8)] }, out: KEPT } })
+    const app = streams('app')
+    app.stream('in', { at }).to('out')
+    expect(await runToEnd(cluster, app, { from: TODAY })).toEqual([])
+    await cluster.send('in', [event(0), event(7), event(6)])
+    expect(await runToEnd(cluster, app)).toEqual([event(0).value])
+  },
+)
+
+it('keeps the earlier events that follow the start as late records', async () => {
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, partitions: 3 }, out: KEPT } })
+  const app = streams('app')
+  app.stream('in', { value: json<number>(), at: (time) => time }).to('out')
+  const inSeconds = { ...event(1), value: String(TODAY / 1000) }
+  await cluster.send('in', [event(9), event(7), event(10, { writtenDaysAgo: 6 })])
+  expect(await runToEnd(cluster, app, { from: TODAY - 8 * DAY })).toEqual([event(7).value])
+  await cluster.send('in', [inSeconds])
+  await using worker = await startWorker(cluster, app, { stateDir: await stateFolder() })
+  const late = await cluster.records('app-topology-late', { count: 2, timeoutMs: 60_000 })
+  expect(late.map(({ value }) => value)).toEqual([event(10).value, inSeconds.value])
+  expect(await worker.metricsText()).toMatch(/dropped_records_total.*reason="late".* 1$/m)
+})
+
+it('leaves out tombstones and undecodable records only until an input has reached the start', async () => {
+  const old = [event(8.6), { ...event(8.5), value: '{' }, { ...event(8.4), value: null }]
+  const records = [...old, event(7), { ...event(8.3), value: null }]
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, records }, out: KEPT } })
+  const app = streams('app')
+  app.stream('in', { value: json<number>(), at: (time) => time }).to('out')
+  expect(await runToEnd(cluster, app, { from: TODAY - 8 * DAY })).toEqual([event(7).value, 'null'])
+  await cluster.send('in', old.slice(1, 2))
+  await expect(runToEnd(cluster, app)).rejects.toThrow('partition 0 offset 5')
+})
+
+it('does not start from a time whose records may have been deleted', async () => {
+  const records = [event(20), event(9), event(9), event(5)]
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, records }, out: KEPT } })
+  await cluster.client.admin.deleteRecords('in', 0, 2)
+  const from = TODAY - 9 * DAY
+  for (const _ of ['first', 'second'])
+    await expect(runToEnd(cluster, daily(), { from })).rejects.toThrow('partition 0 of in has lost its first 2 records')
+  expect(await runToEnd(cluster, daily(), { from: from + DAY })).toEqual(['a 5: 1'])
+  await reset(cluster)
+  expect(await runToEnd(cluster, daily(), { from, onOutOfRange: 'earliest' })).toEqual(['a 5: 1', 'a 9: 1'])
+})
+
+it('reads a stream that only fills a table from before the start', async () => {
+  const topics = {
+    in: { ...KEPT, records: [event(19), event(2)] },
+    plans: { ...KEPT, records: [event(20)] },
+    out: KEPT,
+  }
+  await using cluster = await startCluster({ topics })
+  const app = streams('app')
+  const events = app.stream('in')
+  events.toTable('latest')
+  events.aggregate('totals', { n: count() })
+  events.join('plan', app.stream('plans').toTable('current'), {}, () => 'plan').to('out')
+  expect(await runToEnd(cluster, app, { from: TODAY - 3 * DAY })).toEqual(['plan'])
+})
+
+it('neither a bounded run nor a reset miscounts an output that the application reads again', async () => {
+  await using cluster = await startCluster({ topics: { raw: { ...KEPT, records: [event(9)] }, in: KEPT, out: KEPT } })
+  const app = daily()
+  app.stream('raw').to('in')
+  await expect(runToEnd(cluster, app)).rejects.toThrow('reads its own output in')
+  {
+    await using _ = await startWorker(cluster, app, { stateDir: await stateFolder() })
+    await cluster.records('in', { count: 1 })
+  }
+  await expect(reset(cluster)).rejects.toThrow('would count the records of in twice')
+  await cluster.client.admin.deleteRecords('in', 0, -1)
+  await reset(cluster)
+})
+
+it.for([
+  [1, 'divided'],
+  [2, 'divided'],
+  [4, 'divided'],
+  [2, 'merged'],
+  [3, 'merged'],
+] as const)('a reset that ends after %i topics leads to no wrong result from a %s input', async ([deleted, input]) => {
+  const app = daily()
+  if (input === 'merged') app.stream('in').to('copy')
+  const records = [0, 1].map((partition) => ({ ...event(9), partition }))
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, partitions: 2, records }, out: KEPT } })
+  const stateDir = await stateFolder()
+  expect(await runToEnd(cluster, app, { stateDir })).toEqual(['a 9: 2'])
+  await cluster.send('in', [event(5)])
+  const plan = await planReset(cluster.client, 'app')
+  await resetApplication(cluster.client, { ...plan, topics: plan.topics.slice(0, deleted) })
+  // One task of the input starts after the others have committed, as on a slower worker.
+  const { admin } = cluster.client
+  const open = State.open.bind(State)
+  const spy = vi.spyOn(State, 'open').mockImplementation(async (deps, path, fill) => {
+    const hasOthers = async () => (await admin.groups.offsets('app')).length >= 3
+    if (path.endsWith('in-0')) await vi.waitUntil(hasOthers, 3_000).catch(() => undefined)
+    return open(deps, path, fill)
+  })
+  onTestFinished(() => spy.mockRestore())
+  const results = await runToEnd(cluster, app, { stateDir }).catch((error: Error) => error.message)
+  if (typeof results === 'string') expect(results).toMatch(/was deleted|would be counted twice/)
+  else expect(results).toEqual(['a 5: 1', 'a 9: 2'])
+  await reset(cluster)
+  expect(await runToEnd(cluster, app, { stateDir })).toEqual(['a 5: 1', 'a 9: 2'])
 })
 
 it('reads tables and the values of asOf from before the start', async () => {
