@@ -37,7 +37,8 @@ export class MergedWatermark extends InputWatermark {
 
   constructor(partitions: number, options: PartitionOptions) {
     super(options)
-    const { now, idleMs, times } = options
+    const { now, times, completeUntil } = options
+    const idleMs = completeUntil === undefined ? options.idleMs : 0
     this.highest = new InputWatermark({ ...options, times: times[HIGHEST] ? { '': times[HIGHEST] } : times })
     this.partitions = Array.from({ length: partitions }, (_, partition) => {
       const [time, idleAt] = times[partition] ?? []

@@ -57,6 +57,14 @@ it('emits the windows that have ended, and leaves the others to the next run', a
   expect(await runToEnd(cluster, daily(), { clock })).toEqual(['a 1: 2', 'b 1: 1', 'c 1: 1', 'd 1: 1'])
 })
 
+it('emits the windows of a merged input that has an empty partition', async () => {
+  const records = [9, 6].map((days) => ({ ...event(days), partition: 1 }))
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, partitions: 3, records }, out: KEPT } })
+  const app = daily()
+  app.stream('in').to('copy')
+  expect(await runToEnd(cluster, app)).toEqual(['a 6: 1', 'a 9: 1'])
+})
+
 it('closes the windows behind other windows, once all tasks have delivered their results', async () => {
   const records = [9, 6, 1].flatMap((days) => ['a', 'b', 'c', 'd', 'e'].map((key) => event(days, { key })))
   await using cluster = await startCluster({ topics: { in: { ...KEPT, partitions: 3, records }, out: KEPT } })
