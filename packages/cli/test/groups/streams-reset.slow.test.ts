@@ -25,7 +25,7 @@ it('previews, confirms and resets a stopped application', async () => {
   await worker.close()
 
   await admin.deleteRecords('orders', 0, 1)
-  const deleted = ['shop-totals-changelog', 'shop-topology-offsets', 'shop-topology']
+  const deleted = ['shop-topology-offsets', 'shop-totals-changelog', 'shop-topology']
   expect(jsonLines(await reset('shop', '--dry-run', '--json'))).toEqual([
     {
       dryRun: true,

@@ -55,7 +55,7 @@ export interface RunOptions extends StreamsConnection {
   readonly onOutOfRange?: 'fail' | 'earliest' | 'latest'
   /**
    * The event time from which a new or reset application processes its streams. It is stored, and applies to all later
-   * runs. Tables and the right side of `asOf` are read in full. Default: the beginning.
+   * runs. What fills tables and the right side of `asOf` is read in full. Default: the beginning.
    */
   readonly from?: Date | number
   /**
