@@ -94,10 +94,11 @@ it('emits its windows although their task restarts after it has committed the la
   // The window's task sees no end of its topic, and so closes nothing, until it has restarted.
   const unread = Reflect.getOwnPropertyDescriptor(Inputs.prototype, 'unread')?.get as (this: Inputs) => string[]
   const topic = 'app-spread-repartition'
-  let first: Inputs | undefined
+  const readers = new Set<Inputs>()
+  const first = (): Inputs | undefined => [...readers][0]
   const spy = vi.spyOn(Inputs.prototype, 'unread', 'get').mockImplementation(function (this: Inputs) {
-    if (this.offsets[0]?.topic === topic) first ??= this
-    return this === first ? [topic] : unread.call(this)
+    if (this.offsets[0]?.topic === topic) readers.add(this)
+    return this === first() ? [topic] : unread.call(this)
   })
   onTestFinished(() => spy.mockRestore())
   const results = runToEnd(cluster, app)
@@ -107,7 +108,7 @@ it('emits its windows although their task restarts after it has committed the la
     return writers.some(([, idleFrom]) => idleFrom !== null)
   }
   await expect.poll(hasIdleWriter, { timeout: 60_000 }).toBe(true)
-  first?.['fail'](Object.assign(new Error('planned failure'), { retriable: true }))
+  first()?.['fail'](Object.assign(new Error('planned failure'), { retriable: true }))
   expect(await results).toEqual(['1'])
 })
 
