@@ -1,6 +1,6 @@
 import type { Description, NodeDescription } from './describe.ts'
 
-const COMMUTATIVE: ReadonlySet<string> = new Set(['count', 'sum', 'avg', 'min', 'max'])
+const COMMUTATIVE: ReadonlySet<string> = new Set(['count', 'sum', 'decimalSum', 'bigintSum', 'avg', 'min', 'max'])
 
 /** Traces what the state of each step is computed from. */
 export class Lineage {
@@ -19,6 +19,17 @@ export class Lineage {
   /** All topics that are read, apart from those of global tables. */
   get topics(): string[] {
     return topicsReadBy([...this.nodes.values()])
+  }
+
+  /** The topics that are written, apart from the internal ones. */
+  get outputs(): string[] {
+    const written = [...this.nodes.values()].flatMap(({ type, topic }) => (type === 'write' && topic) || [])
+    return [...new Set(written)].filter((topic) => !this.repartitions.has(topic))
+  }
+
+  /** The outputs that the application also reads, into steps that count each record. */
+  get countedOutputs(): string[] {
+    return this.outputs.filter((topic) => this.countingFrom(topic).length > 0)
   }
 
   /**

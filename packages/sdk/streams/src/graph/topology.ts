@@ -37,6 +37,8 @@ export interface Topology {
   readonly bypassed?: readonly Detour[]
   /** The IDs of the detours that all versions of the application bypass, whether or not this one has them. */
   readonly exempt?: readonly string[]
+  /** See `Description.from`. */
+  readonly from?: number | undefined
 }
 
 /**
@@ -96,6 +98,12 @@ export function topologyTopic(application: string): string {
 /** The topic that keeps the late records which the application does not read itself. */
 export function lateTopic(application: string): string {
   return `${topologyTopic(application)}-late`
+}
+
+/** Whether a sub-topology writes to the `lateTopic`. With `from`, its streams can find records late too. */
+export function keepsLate({ from }: Pick<Topology, 'from'>, part: Pick<SubTopology, 'nodes'>): boolean {
+  const isStream = (node: Node): boolean => node.kind === 'source' && node.role === 'stream'
+  return part.nodes.some((node) => dropsLate(part, node) || (from !== undefined && isStream(node)))
 }
 
 /** Whether a step can find records late, and nothing reads its output `late`. */

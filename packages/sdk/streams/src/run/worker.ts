@@ -3,7 +3,7 @@ import type { Health, WorkGroup, WorkPart } from '@millrace/client'
 import type { HealthMonitor, HealthSample } from '@millrace/client/internal'
 import { subTopologyName, type SubTopology } from '../graph/topology.ts'
 import { StepError } from '../task/step-error.ts'
-import { type ClientHandle, openClient } from './connection.ts'
+import type { ClientHandle } from './connection.ts'
 import { GlobalTables } from './state/global-tables.ts'
 import { sampleTasks } from './health.ts'
 import { InputWatch } from './input/input-watch.ts'
@@ -11,78 +11,33 @@ import { StateCleaner } from './state/state-cleaner.ts'
 import { inputTopics } from './input/logs.ts'
 import { Members, taskName } from './assignment/members.ts'
 import { metricsAsText, type StreamsMetrics, workerMetrics } from './metrics.ts'
-import { type RunOptions, runSettings } from './options.ts'
 import { SharedReaders } from './input/shared-readers.ts'
 import { planPlacements } from './partitions/choose-placement.ts'
-import type { Plan } from './partitions/counts.ts'
 import { GroupOffsets, groupOffsetsMs } from './partitions/group-offsets.ts'
 import { Placements } from './partitions/placements.ts'
 import { Queries } from './state/queries.ts'
+import type { QueryPeers } from './state/query-peers.ts'
+import type { BoundedRun } from './reprocessing/bounded-run.ts'
 import { RemovedTasks } from './versions/removed-tasks.ts'
 import { Rollout } from './versions/rollout.ts'
 import { Standby, Standbys } from './state/standby.ts'
-import { prepareSchemas } from './versions/schema-check.ts'
-import {
-  agreeOnSecret,
-  checkNames,
-  checkTopology,
-  storeAgain,
-  storedVersion,
-  type Versions,
-  withProposal,
-} from './versions/stored-topology.ts'
-import type { LoopDeps, TaskDeps } from './tasks/task-loop.ts'
+import { agreeOnSecret, storeAgain, storedVersion, type Versions, withProposal } from './versions/stored-topology.ts'
+import type { LoopDeps, TaskDeps } from './tasks/task-deps.ts'
+import type { TaskLoop } from './tasks/task-loop.ts'
 import { TaskRunner, type TaskStatus } from './tasks/task-runner.ts'
 import { resolveStateDir } from './state/task-state.ts'
-import { checkTableAccess, completeConfigs, liftRetention, prepareTopics, taskIds } from './topics.ts'
+import { prepareTopics, taskIds } from './topics.ts'
 import type { WorkerStore } from './state/worker-store.ts'
 import { explainError, unwrapDenial } from './worker-errors.ts'
-import type { World } from './world.ts'
 
 type WorkerDeps = Omit<TaskDeps, 'global' | 'counts'> &
   Versions &
-  ClientHandle & { readonly counts: Map<string, number>; readonly placements: Placements }
-
-/** Starts a worker of an application. See `app.run`. */
-export async function startWorker(
-  world: World,
-  { topology: given, idleMs }: Pick<TaskDeps, 'topology' | 'idleMs'>,
-  options: RunOptions,
-): Promise<Worker> {
-  const settings = runSettings(world, options, given.name)
-  const { client, release } = openClient(settings.connection, given.name)
-  let worker: Worker | null = null
-  try {
-    await checkNames(client, given, settings.log)
-    let plan: Plan = { placements: {}, sizes: new Map() }
-    let storeSchemas = async (): Promise<void> => {}
-    const versions = await checkTopology(client, given, {
-      ...settings,
-      prepare: async (topology, stored) => {
-        storeSchemas = await prepareSchemas(client, topology, 'worker')
-        plan = await planPlacements({ client, topology, settings }, stored?.placements)
-        await prepareTopics(client, topology, settings, { stored, plan })
-      },
-    })
-    const placements = new Placements({ world, client, topology: versions.topology, settings })
-    const counts = await placements.adopt(plan)
-    const proposal = settings.deadLetterTopic === null ? null : { id: world.uuid(), secret: world.uuid() }
-    const secret = await agreeOnSecret(client, given.name, proposal)
-    await storeSchemas()
-    await completeConfigs(client, versions.topology, settings.log)
-    await liftRetention(client, given, settings)
-    await checkTableAccess(client, given, settings.log)
-    const directory = resolveStateDir(settings, given.name)
-    await world.disk.mkdir(directory)
-    const copies = await StateCleaner.open({ world, log: settings.log }, directory)
-    worker = new Worker({ ...versions, world, client, release, counts, placements, settings, secret, idleMs }, copies)
-    await worker.join()
-    return worker
-  } catch (error) {
-    await (worker?.close() ?? release())
-    throw unwrapDenial(error as Error, given, settings.deadLetterTopic)
+  ClientHandle & {
+    readonly counts: Map<string, number>
+    readonly placements: Placements
+    readonly bound: BoundedRun | undefined
+    readonly peers: QueryPeers | null
   }
-}
 
 /** A running worker of an application. It shares the tasks with the other workers of the same application. */
 export class Worker implements AsyncDisposable {
@@ -128,6 +83,7 @@ export class Worker implements AsyncDisposable {
     this.members = new Members({
       world,
       address,
+      peer: deps.peers?.url,
       version,
       rollout: () => this.rollout.data(),
       directory: resolveStateDir(settings, topology.name),
@@ -144,6 +100,7 @@ export class Worker implements AsyncDisposable {
       runners: this.runners,
       globals: () => this.globals?.loadedState ?? null,
       address,
+      peers: deps.peers,
       timeoutMs: settings.queryTimeoutMs,
     })
     this.watch = new InputWatch({
@@ -173,8 +130,8 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the worker has been closed. Rejects if it stops on an error; if the rejection is unhandled, Node
-   * exits with that error.
+   * Resolves when the worker has been closed, or has reached the end of a run with `until`. Rejects if it stops on an
+   * error; if the rejection is unhandled, Node exits with that error.
    */
   get finished(): Promise<void> {
     return this.ended
@@ -187,7 +144,7 @@ export class Worker implements AsyncDisposable {
 
   /**
    * Returns a handle for querying the state store of a step or table. Queries see the committed state of this worker's
-   * partitions. Use `locate` to find the worker that owns a key. Throws if no store has this name.
+   * partitions, or with the option `queries` that of all workers. Throws if no store has this name.
    */
   store<V = unknown, K = string>(name: string): WorkerStore<K, V> {
     return this.queries.store<K, V>(name)
@@ -230,6 +187,12 @@ export class Worker implements AsyncDisposable {
     // Use a fresh promise without handlers, so that a later error surfaces as an unhandled rejection instead of being
     // lost.
     this.ended = this.end.promise.then(() => undefined)
+    this.deps.bound
+      ?.completed(() => this.loops)
+      .then(
+        () => this.closing ?? this.close(),
+        (error: Error) => this.fail(error),
+      )
   }
 
   /** Commits what was processed, and hands the tasks over to the other workers. */
@@ -248,7 +211,7 @@ export class Worker implements AsyncDisposable {
   }
 
   private createGroup(): WorkGroup {
-    const { client, topology, settings } = this.deps
+    const { client, topology, settings, bound } = this.deps
     const { members } = this
     return client.workGroup({
       group: topology.name,
@@ -268,6 +231,7 @@ export class Worker implements AsyncDisposable {
           )
         const workers = members.assigned(all, memberId)
         if (all.length === 0 || this.closing !== null) return
+        if (bound !== undefined && workers.length > 1) return this.fail(bound.notAlone(workers.length))
         this.rollout.assigned(workers)
         this.removedTasks.assigned(workers)
         this.standbys.assign(members.standbys(this.standbys.all.map(({ id }) => id)))
@@ -284,6 +248,14 @@ export class Worker implements AsyncDisposable {
   private get changes(): Readonly<Record<string, number>> {
     const used = [...this.standbys.all, ...this.runners.values()].map(({ id, changes }) => [id, changes] as const)
     return { ...this.copies.changes, ...Object.fromEntries(used) }
+  }
+
+  /** The loops of all tasks of the application, or null unless they all run here. */
+  private get loops(): TaskLoop[] | null {
+    const { topology, counts } = this.deps
+    const ids = topology.parts.flatMap((subTopology) => taskIds(subTopology, counts))
+    const loops = ids.flatMap((id) => this.runners.get(id)?.running?.loop ?? [])
+    return loops.length === ids.length ? loops : null
   }
 
   /** The stateful tasks, by name. */
@@ -311,6 +283,7 @@ export class Worker implements AsyncDisposable {
     this.watch.close()
     this.removedTasks.close()
     this.queries.close()
+    this.deps.bound?.close()
     this.closing ??= Promise.all([this.group.close(), this.standbys.close()])
       .then(() => this.globals?.close())
       .then(() => this.copies.close())
@@ -364,9 +337,15 @@ export class Worker implements AsyncDisposable {
 
   /** Tasks share batches and offsets only as long as the placements and the cluster stay the same. */
   private createShared(): NonNullable<LoopDeps['shared']> {
-    const { world, client, topology, placements, settings } = this.deps
+    const { world, client, topology, placements, settings, bound } = this.deps
     return {
-      readers: new SharedReaders({ world, client, tasksOf: (topic, records) => placements.tasksOf(topic, records) }),
+      bound,
+      readers: new SharedReaders({
+        world,
+        client,
+        bound,
+        tasksOf: (topic, records) => placements.tasksOf(topic, records),
+      }),
       offsets: new GroupOffsets({ world, client, application: topology.name, intervalMs: groupOffsetsMs(settings) }),
     }
   }

@@ -142,6 +142,11 @@ export interface PartitionOptions {
   readonly times: ChannelTimes
   /** Whether a timestamp can move the watermark beyond the clock, because a test lets time pass by timestamps. */
   readonly trustsTimestamps?: boolean | undefined
+  /**
+   * Set in a bounded run. An input that is read to its end is idle at once, and its clock stands at this time, up to
+   * which it is known to be complete.
+   */
+  readonly completeUntil?: number | undefined
 }
 
 /** The watermark of a partition of an input topic: the highest event time that its records have reached. */
@@ -160,8 +165,10 @@ export class InputWatermark implements Watermark {
   /** The lag from before the task started, or null once the startup backlog has been read. */
   private backlogLagMs: number | null
   private readonly trustsTimestamps: boolean
+  private readonly completeUntil: number | undefined
 
-  constructor({ idleMs, now, times, trustsTimestamps = false }: PartitionOptions) {
+  constructor({ idleMs, now, times, trustsTimestamps = false, completeUntil }: PartitionOptions) {
+    this.completeUntil = completeUntil
     this.trustsTimestamps = trustsTimestamps
     const [time, idleFrom] = times[''] ?? []
     this.idleMs = idleMs
@@ -169,6 +176,11 @@ export class InputWatermark implements Watermark {
     const isEmpty = this.time === -Infinity
     this.idleAt = isEmpty ? now : Math.min(idleFrom ?? Infinity, now + idleMs)
     this.lagMs = this.backlogLagMs = isEmpty ? 0 : Math.max(0, this.idleAt - idleMs - this.time)
+  }
+
+  /** The highest event time that any partition of this input has reached. */
+  get highestTime(): number {
+    return this.time
   }
 
   record(eventTime: number, writtenAt: number, { now, realTime }: Clock, _partition?: number): void {
@@ -193,12 +205,13 @@ export class InputWatermark implements Watermark {
   }
 
   idleClock({ now, realTime }: Clock): number {
+    if (this.completeUntil !== undefined) return Math.min(realTime, this.completeUntil)
     return Math.min(realTime, now - this.lagMs) - this.idleMs
   }
 
   update(clock: Clock, { hasUnread }: { readonly hasUnread: boolean }): void {
     if (!hasUnread) this.backlogLagMs = null
-    this.isIdle = !hasUnread && clock.now >= this.idleAt
+    this.isIdle = !hasUnread && (clock.now >= this.idleAt || this.completeUntil !== undefined)
     this.upcoming = hasUnread ? -Infinity : this.idleClock(clock)
     this.clock = this.isIdle ? this.upcoming : -Infinity
   }
@@ -252,9 +265,11 @@ export class RepartitionWatermark implements Watermark {
   private awaitsWriters = true
   private awaitsMarker = false
   private readonly idleMs: number
+  private readonly maxClock: number
   private readonly writers = new Map<string, Writer>()
 
-  constructor(tasks: readonly string[], delayMs: number, { idleMs, now, times }: PartitionOptions) {
+  constructor(tasks: readonly string[], delayMs: number, { idleMs, now, times, completeUntil }: PartitionOptions) {
+    this.maxClock = (completeUntil ?? Infinity) - delayMs
     this.idleMs = idleMs
     this.delayMs = delayMs
     this.time = restoredTime(times['']?.[0], now)
@@ -268,6 +283,15 @@ export class RepartitionWatermark implements Watermark {
       const writer = { task, time: restoredTime(time, now), idleFrom, next, isRestored: true, expiresAt: Infinity }
       this.writers.set(writerId(task), writer)
     }
+  }
+
+  /** Whether a timeout will end the wait for an upstream task that is unknown, or was idle before this task started. */
+  get isAwaitingWriters(): boolean {
+    const isAwaited = ({ isRestored, idleFrom, next, expiresAt }: Writer): boolean =>
+      expiresAt < Infinity
+        ? idleFrom === null || next < Infinity
+        : isRestored && idleFrom !== null && this.awaitsWriters
+    return this.writers.values().some(isAwaited)
   }
 
   /**
@@ -309,7 +333,7 @@ export class RepartitionWatermark implements Watermark {
     const all = minimum(
       Array.from(this.writers.values(), ({ time, idleFrom, next, isRestored }) => {
         const isIdle = idleFrom !== null && !(isRestored && this.awaitsWriters)
-        const clock = isIdle ? Math.min(realTime, time + now - idleFrom) : -Infinity
+        const clock = isIdle ? Math.min(realTime, this.maxClock, time + now - idleFrom) : -Infinity
         return { time, isIdle, clock, next, delayMs: this.delayMs }
       }),
     )

@@ -31,7 +31,8 @@ import { readResumeFacts } from '../resume/resume-facts.ts'
 import { seedTables } from '../state/seed.ts'
 import type { State } from '../state/state.ts'
 import type { Versions } from '../versions/stored-topology.ts'
-import { type LoopDeps, TaskLoop, type TaskDeps } from './task-loop.ts'
+import type { LoopDeps, TaskDeps } from './task-deps.ts'
+import { TaskLoop } from './task-loop.ts'
 import { openTaskState, type TaskState } from '../state/task-state.ts'
 import { checkTask } from '../versions/task-version.ts'
 import { restoreLogger } from '../worker-log.ts'
@@ -104,7 +105,7 @@ export class TaskRunner {
     const { topology, subTopology, partition, settings } = deps
     this.deps = deps
     this.subTopology = subTopology
-    this.written = new WrittenTopics(deps, writtenBy(subTopology, topology.name, settings), settings.log)
+    this.written = new WrittenTopics(deps, writtenBy(subTopology, topology, settings), settings.log)
     const id = taskId(subTopology, partition)
     this.status = { id, state: 'starting', recordsToRestore: 0, error: null }
     this.ended = this.run().then(() => this.leaveStopMark())
