@@ -193,6 +193,21 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
     expect(eventsIn(database.topics, TOPIC)).toContain('d1')
   })
 
+  it('after its only partition is truncated, and then rewritten', async () => {
+    const tables = `CREATE TABLE items ${COLUMNS} PARTITION BY RANGE (id);
+      CREATE TABLE low PARTITION OF items FOR VALUES FROM (0) TO (9); INSERT INTO items VALUES (1, 0), (2, 20)`
+    await using database = await createDatabase(server, tables)
+    await database.sql.query('SELECT pg_stat_force_next_flush()')
+    const settings = { 'publish.via.partition.root': 'true' }
+    const first = await streaming(await database.read(settings))
+    await first.stop()
+    await database.sql.query('TRUNCATE low')
+    await database.sql.query('ALTER TABLE items ALTER price TYPE bigint')
+    await using second = await database.read(settings, { offsets: first.offsets })
+    await expectRepaired(database, second)
+    expect(eventsIn(database.topics, TOPIC)).toContain('d1')
+  })
+
   it('after a repaired column is dropped and added again', async () => {
     await using database = await createDatabase(server, ITEMS)
     await using run = await streaming(await database.read())

@@ -114,12 +114,16 @@ export class Administrator implements Session {
     if (this.connector.offsets.length === 0) this.noteLostOffsets()
   }
 
+  /** Whether the connector manages its own PostgreSQL publications. */
+  private get addsTables(): boolean {
+    return 'slot.name' in this.settings && !('publication.autocreate.mode' in this.settings)
+  }
+
   private noteLostOffsets(): void {
-    const { model, settings } = this
+    const { model } = this
     this.topics.mayOverlap = true
     // PostgreSQL's slot shows that the connector has run before, and only a comparison tells what the topics have.
-    if ('slot.name' in settings && !('publication.autocreate.mode' in settings))
-      for (const name of model.capturedNames) model.allow('repair', name)
+    if (this.addsTables) for (const name of model.capturedNames) model.allow('repair', name)
   }
 
   settle(names: readonly string[]): void {
@@ -292,7 +296,11 @@ export class Administrator implements Session {
 
   private interruptFirstReads(): void {
     if (this.settled.size === 0) this.topics.mayOverlap = true
-    for (const name of topicNames(this)) if (!this.settled.has(name)) this.model.allow('reread', name)
+    for (const name of topicNames(this).filter((one) => !this.settled.has(one))) {
+      this.model.allow('reread', name)
+      // Without the offsets of that read, the connector cannot tell its own publication entry from that of a user.
+      if (this.addsTables) this.model.allow('repair', name)
+    }
   }
 
   /** Starts over with empty topics, because no connector can know what they held before. */

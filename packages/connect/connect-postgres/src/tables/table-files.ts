@@ -313,8 +313,9 @@ async function findChange(sql: Client, id: number, comparison: Comparison): Prom
   const filledColumn = hasPages ? Math.max(newColumn, copiedColumn) : 0
   const filled = { filledColumn, rewrite: null, isReplaced: false }
   if (!hasNewFile) return filled
+  // A file may be empty because of a truncation before the rewrite.
   if (alteredColumn > 0 && !(isReadable && hasPages))
-    return { ...filled, rewrite: Number(transaction), isReplaced: hasPages }
+    return { ...filled, rewrite: Number(transaction), isReplaced: hasPages || found.hasInserts }
   // A truncation of the whole table explains only the files that its own transaction has created.
   const emptied = { ...filled, rewrite: Number(transaction), isReplaced: true }
   if (!isReadable) return isPartition && (isTruncated || rowEstimate < 0) ? emptied : filled
