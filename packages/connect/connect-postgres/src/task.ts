@@ -36,7 +36,8 @@ import { missingTables, nameLister, numberedTables, tableFilter } from './tables
 import { slotHorizon, tablesBefore } from './tables/current-tables.ts'
 import { setIdentities } from './tables/identity-autoset.ts'
 import { KnownTables } from './tables/known-tables.ts'
-import { tableKey, TopicTables } from './tables/topic-tables.ts'
+import { tableKey } from './tables/table-names.ts'
+import { TopicTables } from './tables/topic-tables.ts'
 
 /** The longest that `poll` waits for changes, so that heartbeats and offsets are still sent while tables are idle. */
 const IDLE_MS = 1_000

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import type { CurrentTable } from '../src/tables/current-tables.ts'
-import { tableKey, TopicTables } from '../src/tables/topic-tables.ts'
+import { tableKey } from '../src/tables/table-names.ts'
+import { TopicTables } from '../src/tables/topic-tables.ts'
 
 const OPTIONS = { filled: new Set<string>(), hasTruncations: false, needsRead: () => false }
 

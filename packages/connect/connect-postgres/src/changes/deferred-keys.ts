@@ -11,7 +11,8 @@ import { getOrInsert } from '@millrace/base'
 import type { Change, Row, TableEvents } from '@millrace/cdc'
 import type { SourceRecord } from '@millrace/connect'
 import { escapeIdentifier, escapeLiteral } from 'pg'
-import { tableKey, type TopicTables } from '../tables/topic-tables.ts'
+import { tableKey } from '../tables/table-names.ts'
+import type { TopicTables } from '../tables/topic-tables.ts'
 import type { RowChange } from './row-change.ts'
 
 const MAX_BYTES = 64 << 20

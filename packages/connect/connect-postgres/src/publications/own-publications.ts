@@ -7,7 +7,7 @@ import { isInRecovery } from '../server/visibility.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
 import { fromClause, IS_WHOLE } from '../tables/published-tables.ts'
 import { inBatches, runTableDdl } from '../tables/table-ddl.ts'
-import { tableKey } from '../tables/topic-tables.ts'
+import { tableKey } from '../tables/table-names.ts'
 import {
   changeUnread,
   readComment,

@@ -16,7 +16,8 @@ import { type CurrentTable, currentTables, slotHorizon } from '../tables/current
 import { KnownTables } from '../tables/known-tables.ts'
 import { TableFiles, truncatedSince } from '../tables/table-files.ts'
 import { capturedTables, tableFilter } from '../tables/table-filter.ts'
-import { partitionId, tableKey, TopicTables } from '../tables/topic-tables.ts'
+import { tableKey } from '../tables/table-names.ts'
+import { partitionId, TopicTables } from '../tables/topic-tables.ts'
 import { Snapshot } from './snapshot.ts'
 
 export interface TaskDeps {

@@ -1,7 +1,7 @@
 import { deflateSync, inflateSync } from 'node:zlib'
 import type { Partition, CurrentTable } from './current-tables.ts'
+import { tableKey } from './table-names.ts'
 
-type Path = readonly [string, string]
 export type NamedTable = Pick<CurrentTable, 'id' | 'path' | 'partitions'>
 
 /**
@@ -278,14 +278,4 @@ export function packJson(value: object): string {
 
 export function unpackJson(text: string): unknown {
   return JSON.parse(text.startsWith('{') ? text : inflateSync(Buffer.from(text, 'base64')).toString())
-}
-
-/** The name of a table, such as `public.orders`. Quotes keep `"a.b".c` and `a."b.c"` apart. */
-export function tableKey(path: Path): string {
-  return path.map((name) => (/[."]/.test(name) ? JSON.stringify(name) : name)).join('.')
-}
-
-/** Removes the quotes that `tableKey` has added. */
-export function plainName(key: string): string {
-  return key.replaceAll(/"(?:[^"\\]|\\.)*"/g, (quoted) => JSON.parse(quoted) as string)
 }

@@ -19,7 +19,8 @@ import { markLog } from '../snapshot/table-snapshot.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
 import { nameLister, tableFilter } from '../tables/table-filter.ts'
 import { publishedTables } from '../tables/published-tables.ts'
-import { tableKey, TopicTables } from '../tables/topic-tables.ts'
+import { tableKey } from '../tables/table-names.ts'
+import { TopicTables } from '../tables/topic-tables.ts'
 
 /**
  * Selects the transactions that hold write locks on the tables. A transaction keeps its locks until its changes are
