@@ -68,7 +68,10 @@ export class BoundedRun {
     return {
       close: () => feed.close(),
       next: async () => {
-        if (reached >= end) return void feed.close()
+        if (reached >= end) {
+          feed.close()
+          return undefined
+        }
         const batch = await feed.next()
         reached = batch?.end ?? reached
         if (batch === undefined || batch.end <= end) return batch

@@ -135,7 +135,7 @@ it('ends although producers continue, also behind joins and asynchronous steps',
   while (!progress.hasFinished)
     for (const topic of ['in', 'rows']) await cluster.send(topic, [{ key: 'k1', value: '"k1"' }])
   await finished
-  expect((await cluster.records('out')).map(({ key }) => key).toSorted()).toEqual(keys.toSorted())
+  expect((await cluster.records('out')).map(({ key }) => String(key)).toSorted()).toEqual(keys.toSorted())
   expect(new Set((await cluster.records('joined')).map(({ key }) => key))).toEqual(new Set(keys))
 })
 
