@@ -166,7 +166,7 @@ function whyStuck(layout: Layout, partition: PartitionSlot, leaving: readonly nu
 function spreadOverRacks(layout: Layout): Steps {
   return inSteps(layout.partitions, (partition) => {
     for (const id of partition.replicas) {
-      const move = layout.planner.spread(partition.replicas, byLoad(partition), [id])
+      const move = layout.plannerFor(partition).spread(partition.replicas, byLoad(partition), [id])
       if (move !== null && layout.mayMove(partition, id, move.to)) layout.move(partition, id, move.to)
     }
   })

@@ -41,6 +41,14 @@ test('a drain names the second bad replica of a partition if only one broker is 
   expect(() => planDrainOrThrow(view({ ...free, replicas: [1, 2, 3, 4] }), 1)).toThrow('too few brokers remain')
 })
 
+test('a balance spreads all partitions over the racks although the emptiest broker of a rack is full', () => {
+  const brokers = ['a', 'a', 'b', 'b'].map((rack, id) => {
+    return { id, rack, isRunning: true, isOpen: true, freeBytes: id === 2 ? 0 : 2 ** 40 }
+  })
+  const partitions = [0, 1, 2, 3].map((partition) => ({ topic: 't', partition, replicas: [0, 1], bytes: 1_000 }))
+  expect(planBalance(brokers, partitions).moves.map(({ to }) => to.includes(3))).toEqual([true, true, true, true])
+})
+
 test('a new replica whose broker cannot connect to the leader blocks its move', () => {
   const reachability = [{ node: 1, address: 'n1:9093', isUnreachable: false, failures: [{ from: 3, problem: '' }] }]
   const conditions = new BrokerConditions([1, 2, 3], [], { brokers: [], reachability } as unknown as ClusterHealth)
