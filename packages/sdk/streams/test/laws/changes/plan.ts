@@ -55,7 +55,7 @@ export interface PlanOptions {
 export function drawPlan(options: PlanOptions): Plan {
   const { seed, random, without } = options
   const traits = TRAITS.filter((trait) => random.chance(CHANCES[trait]) && !without.includes(trait))
-  const steps = drawSteps(random, { movesTable: seed % 2 === 1 })
+  const steps = drawSteps(random, { movesTable: seed % 2 === 1, hasDistinct: seed % 9 === 0 })
   const lineage = (schema: SchemaName): Lineage => drawLineage(options, schema, traits)
   const lineages = { key: lineage('key'), event: lineage('event'), row: lineage('row'), state: lineage('state') }
   const producers = drawProducers(options, { steps, lineages, traits })

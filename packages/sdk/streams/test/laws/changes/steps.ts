@@ -3,6 +3,8 @@ import { type RecordHeader, text } from '@millrace/client'
 import {
   type App,
   count,
+  decimal,
+  decimalSum,
   type GlobalTable,
   type Stream,
   streams,
@@ -237,6 +239,18 @@ const KINDS = {
         return [own.length, own.reduce((all, { amount }) => all + amount, 0), order].join(' ')
       }),
   },
+  'distinct and exact sum': {
+    reads: ['input'],
+    build: ({ name, input, event }) =>
+      entries(
+        input()
+          .flatMap((data) => [factOf(event, data), factOf(event, data)])
+          .distinct(name, ({ seq }) => 2n ** 62n + BigInt(seq), { within: '1s', late: '400d' })
+          .aggregate(`${name}-totals`, { n: count(), total: decimalSum(({ amount }) => `${amount}e-2`) })
+          .map(({ n, total }) => totalText({ n, total: Number(decimal.multiply(total, 100)) })),
+      ),
+    model: (events) => byKey(events, totalOf),
+  },
   'tumbling window': windowed({ tumbling: '2m' }, 'onChange', tumbling),
   'hopping window': windowed({ hopping: '2m', every: '1m' }, 'onChange', (time) =>
     [0, MINUTE_MS].map((back) => floor(time, MINUTE_MS) - back),
@@ -293,10 +307,16 @@ function kindOf({ kind }: Step): Kind {
   return KINDS[kind]
 }
 
-export function drawSteps(random: Random, { movesTable }: Pick<Step, 'movesTable'>): Step[] {
+/** The options select variants without a random draw, which would change what the recorded seeds test. */
+export function drawSteps(
+  random: Random,
+  { movesTable, hasDistinct }: Pick<Step, 'movesTable'> & { readonly hasDistinct: boolean },
+): Step[] {
+  const usual = (Object.keys(KINDS) as Step['kind'][]).filter((kind) => kind !== 'distinct and exact sum')
   // Steps with plain state are the most common in applications.
-  const kinds = [...(Object.keys(KINDS) as Step['kind'][]), 'aggregate', 'process', 'process'] as const
+  const kinds = [...usual, 'aggregate', 'process', 'process'] as const
   const drawn = Array.from({ length: random.pick([1, 1, 2, 2, 3]) }, () => random.pick(kinds))
+  if (hasDistinct) drawn[0] = 'distinct and exact sum'
   // The result of a lookup depends on how far its table has been read, which the table's own results show.
   if (drawn.includes('stream-table join')) drawn.push('first table')
   if (drawn.includes('stream-table join by option key')) drawn.push('second table')
