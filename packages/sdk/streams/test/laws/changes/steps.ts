@@ -315,7 +315,7 @@ export function drawSteps(
   const usual = (Object.keys(KINDS) as Step['kind'][]).filter((kind) => kind !== 'distinct and exact sum')
   // Steps with plain state are the most common in applications.
   const kinds = [...usual, 'aggregate', 'process', 'process'] as const
-  const drawn = Array.from({ length: random.pick([1, 1, 2, 2, 3]) }, () => random.pick(kinds))
+  const drawn: Step['kind'][] = Array.from({ length: random.pick([1, 1, 2, 2, 3]) }, () => random.pick(kinds))
   if (hasDistinct) drawn[0] = 'distinct and exact sum'
   // The result of a lookup depends on how far its table has been read, which the table's own results show.
   if (drawn.includes('stream-table join')) drawn.push('first table')
