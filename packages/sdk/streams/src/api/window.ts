@@ -241,6 +241,11 @@ function inUnits(name: string, size: Length, every: Length): Pick<CalendarOption
 }
 
 function calendarWindows(name: string, options: CalendarOptions): CalendarWindows {
+  if (typeof Temporal === 'undefined')
+    throw invalid(
+      `step ${name}: windows with a zone or of months need Temporal, which this runtime lacks`,
+      'Use an official build of Node 26, or the latest Bun or Deno.',
+    )
   try {
     return new CalendarWindows(options)
   } catch (error) {

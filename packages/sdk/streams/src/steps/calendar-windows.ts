@@ -1,4 +1,4 @@
-import { TimeZone } from './time-zone.ts'
+/// <reference lib="esnext.temporal" />
 import type { WindowBounds } from './window-bounds.ts'
 
 /** The mean length of each unit, from which the period of a time is estimated. */
@@ -24,9 +24,9 @@ export interface CalendarOptions {
  */
 export class CalendarWindows implements WindowBounds {
   private readonly options: CalendarOptions
-  private readonly zone: TimeZone
+  private readonly zone: string
   /** The local time at which period 0 starts. */
-  private readonly origin: number
+  private readonly origin: Temporal.PlainDateTime
   private readonly originMs: number
   private readonly unitMs: number
   private readonly starts = new Map<number, number>()
@@ -35,8 +35,10 @@ export class CalendarWindows implements WindowBounds {
   constructor(options: CalendarOptions) {
     const { zone, unit, alignMs } = options
     this.options = options
-    this.zone = new TimeZone(zone)
-    this.origin = alignMs === undefined ? 0 : this.zone.clockAt(alignMs)
+    // `Intl` also knows legacy names such as PST, which `Temporal` refuses.
+    this.zone = new Intl.DateTimeFormat('en', { timeZone: zone }).resolvedOptions().timeZone
+    const aligned = Temporal.Instant.fromEpochMilliseconds(alignMs ?? 0)
+    this.origin = aligned.toZonedDateTimeISO(alignMs === undefined ? 'UTC' : this.zone).toPlainDateTime()
     this.unitMs = UNIT_MS[unit]
     this.originMs = this.start(0)
   }
@@ -81,18 +83,15 @@ export class CalendarWindows implements WindowBounds {
     const known = this.starts.get(period)
     if (known !== undefined) return known
     if (this.starts.size >= MAX_STARTS) this.starts.clear()
-    const { origin } = this
-    const local = this.options.unit === 'months' ? addMonths(origin, period) : origin + period * this.unitMs
-    const start = this.zone.firstTime(local)
+    const start = firstTime(this.origin.add({ [this.options.unit]: period }), this.zone)
     this.starts.set(period, start)
     return start
   }
 }
 
-/** In a month that lacks the day, the result is on its last one. */
-function addMonths(time: number, months: number): number {
-  const date = new Date(time)
-  const day = date.getUTCDate()
-  date.setUTCMonth(date.getUTCMonth() + months + 1, 0)
-  return date.setUTCDate(Math.min(day, date.getUTCDate()))
+/** Returns when the clocks of a zone first show a local time, or when they skip it. */
+function firstTime(local: Temporal.PlainDateTime, zone: string): number {
+  const earlier = local.toZonedDateTime(zone, { disambiguation: 'earlier' })
+  const skipping = earlier.toPlainDateTime().equals(local) ? null : earlier.getTimeZoneTransition('next')
+  return (skipping ?? earlier).epochMilliseconds
 }

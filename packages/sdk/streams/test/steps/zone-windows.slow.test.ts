@@ -4,7 +4,6 @@ import { count, type Stream, streams, testDriver, type WindowOptions } from '@mi
 import { assert, constantFrom, integer, property } from 'fast-check'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { CalendarWindows } from '../../src/steps/calendar-windows.ts'
-import { TimeZone } from '../../src/steps/time-zone.ts'
 
 const HOUR = 3_600_000
 const DAY = 24 * HOUR
@@ -165,11 +164,10 @@ it('a timer finds its month after the rules of the zone have moved the end', () 
   for (const shift of [-HOUR, HOUR]) expect(bounds.startOf(bounds.endOf(start) + shift)).toBe(start)
 })
 
-it('needs no Temporal, which Bun and some builds of Node lack', () => {
+it('says what to do in a build of Node that lacks Temporal', () => {
   vi.stubGlobal('Temporal', undefined)
   onTestFinished(() => void vi.unstubAllGlobals())
-  const month = hoursIn({ tumbling: '1mo', zone: 'Europe/Berlin' }, '2026-03-01T00:00Z', '2026-03-01T02:00Z')
-  expect(month).toEqual([['2026-02-28T23:00:00.000Z', '2026-03-31T22:00:00.000Z', 2]])
+  expect(() => hoursIn({ tumbling: '1mo' }, '2026-03-01T00:00Z', '2026-03-01T02:00Z')).toThrow('need Temporal')
 })
 
 it.each(['months', 'days', 'hours'] as const)('aligned windows of %s start where Temporal says', async (unit) => {
@@ -188,7 +186,7 @@ it.each(['months', 'days', 'hours'] as const)('aligned windows of %s start where
 })
 
 it('consults the calendar for each month, and not for each record', () => {
-  const convert = vi.spyOn(TimeZone.prototype, 'firstTime')
+  const convert = vi.spyOn(Temporal.PlainDateTime.prototype, 'toZonedDateTime')
   onTestFinished(() => convert.mockRestore())
   hoursIn({ tumbling: '1mo', zone: 'PST' }, '2026-01-15T00:00Z', '2026-03-15T00:00Z')
   expect(convert.mock.calls.length).toBeGreaterThan(3)
