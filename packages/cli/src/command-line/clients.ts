@@ -276,7 +276,7 @@ export function addUser(program: Command): void {
 export function addStreams(program: Command): void {
   const streams = program
     .command('streams')
-    .description('check a new version of a stream application, or reset an application')
+    .description('check a new version of a streams application, or reset an application')
   withCluster(streams.command('check <file>'))
     .description('check that an application is compatible with its stored state; exit code 1 if not')
     .option('--drop-state <step>', 'step whose state may be dropped, as in dropState; may be repeated', collect)

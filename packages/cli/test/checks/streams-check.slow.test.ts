@@ -42,7 +42,7 @@ it('says whether a program can continue with the state of its application', asyn
   await writeFile(file, '{}')
   expect(await check(file)).toMatchObject({
     code: 2,
-    stderr: expect.stringContaining('has no stream application') as string,
+    stderr: expect.stringContaining('has no streams application') as string,
   })
   expect((await check(join(directory, 'missing.ts'))).code).toBe(2)
 })

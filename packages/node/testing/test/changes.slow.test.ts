@@ -55,7 +55,7 @@ test('topic changes are logged once, with their previous values, and rejected on
   expect(new Set(changes.map((change) => change?.id)).size).toBe(1)
 })
 
-test('routine cleanup by stream applications is not logged as a change', async () => {
+test('routine cleanup by streams applications is not logged as a change', async () => {
   await using cluster = await changingCluster()
   const { admin } = cluster.client
   for (const name of ['hourly-repartition', 'orders']) {

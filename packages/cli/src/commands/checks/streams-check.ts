@@ -13,7 +13,7 @@ interface CheckOptions extends ClusterOptions {
 const FIX =
   "Give a module that exports the result of streams(), or a .json file with the result of app.describe('json')."
 
-/** Checks whether the stream applications in a file could start. Exits with 1 if any could not. */
+/** Checks whether the streams applications in a file could start. Exits with 1 if any could not. */
 export async function checkStreams(file: string, options: CheckOptions): Promise<void> {
   const programs = await loadPrograms(file)
   await withClient(
@@ -41,13 +41,13 @@ async function importPrograms(file: string): Promise<unknown[]> {
 async function loadPrograms(file: string): Promise<Description[]> {
   const found = file.toLowerCase().endsWith('.json') ? [readJson(file, FIX)] : await importPrograms(file)
   const programs = found.filter(isDescription)
-  if (programs.length === 0) throw new UsageError(`${file} has no stream application.`, FIX)
+  if (programs.length === 0) throw new UsageError(`${file} has no streams application.`, FIX)
   return programs
 }
 
 /**
- * Whether the value is a stream application. `instanceof` would fail, because the application loads its own copy of the
- * library.
+ * Whether the value is a streams application. `instanceof` would fail, because the application loads its own copy of
+ * the library.
  */
 function isApp(value: unknown): value is App {
   const { describe, topology } = (value ?? {}) as Partial<App>

@@ -171,7 +171,7 @@ export const electionChanges: Describe<ElectLeadersRequest, ElectLeadersResponse
 }
 
 /**
- * Record deletions in repartition topics are not reported. Stream applications issue them every few seconds, which
+ * Record deletions in repartition topics are not reported. Streams applications issue them every few seconds, which
  * would drown out changes made by operators.
  */
 const REPARTITION_TOPIC = /-repartition$/

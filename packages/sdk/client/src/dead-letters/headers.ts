@@ -178,7 +178,7 @@ function split(all: readonly RecordHeader[], writer: Writer | undefined): { fiel
 
 /**
  * Whether the dead letter's key was generated rather than copied from the original record. A compacted dead letter
- * topic requires a key, so for a keyless record, a stream application uses `TOPIC-PARTITION-OFFSET` as the key.
+ * topic requires a key, so for a keyless record, a streams application uses `TOPIC-PARTITION-OFFSET` as the key.
  */
 function hasSubstituteKey({ key }: ConsumedRecord, failure: DeadLetterFailure): boolean {
   const { writer, origin, originPartition, originOffset } = failure

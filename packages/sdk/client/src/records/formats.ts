@@ -42,7 +42,7 @@ export interface Format<T> {
    */
   readonly describedBy?: { readonly key: string; readonly value: string }
   /**
-   * The schema that all decoded values conform to, whichever schema they were written with. Stream applications use it
+   * The schema that all decoded values conform to, whichever schema they were written with. Streams applications use it
    * to upgrade stored values.
    */
   readonly readerSchema?: ReaderSchema | undefined

@@ -97,7 +97,7 @@ export function headline(all: readonly Program[], isWhole = true): string {
   return `${first.name}${late}: ${first.tasks}.${!isWhole || all.some((other) => other !== first && other.tone === 'err') ? '' : ' Nothing else has failed.'}`
 }
 
-/** Formats the totals, such as `5 connectors, 2 stream applications`. */
+/** Formats the totals, such as `5 connectors, 2 streams applications`. */
 function formatTotals(programs: readonly Program[]): string {
   const applications = programs.filter(({ kind }) => kind === 'application').length
   const connectors = programs.length - applications

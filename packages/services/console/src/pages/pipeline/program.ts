@@ -1,5 +1,5 @@
 /**
- * Anything that reads or writes topics: a connector, a stream application, a consumer group or a producer. Consumer
+ * Anything that reads or writes topics: a connector, a streams application, a consumer group or a producer. Consumer
  * groups and producers both have the kind `readers`.
  */
 export interface Program {
