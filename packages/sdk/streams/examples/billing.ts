@@ -17,27 +17,32 @@ export const app = streams('billing')
 const usage = app
   .stream('usage', { value: json<Usage>(), at: (event) => new Date(event.at) })
   .keyBy((event) => event.tenant)
-  // The copies of an event have the same time. Its ID is kept for as long as its month can be open.
-  .distinct('events', (event) => event.id, { within: '1s', late: '35d' })
+  // The copies of an event have the same time. Its ID is kept for as long as the event can be billed.
+  .distinct('events', (event) => event.id, { within: '1s', late: '100d' })
 
-const months = usage.window({ tumbling: '1mo', zone: 'Europe/Berlin', late: '3d' }).aggregate(
-  'months',
-  {
-    events: count(),
-    bytes: bigintSum((event) => event.bytes),
-    cost: decimalSum((event) => decimal.multiply(event.bytes, event.price)),
-  },
-  { emit: 'onClose' },
-)
+const MONTH = { tumbling: '1mo', zone: 'Europe/Berlin' } as const
+const MONTH_NAME = new Intl.DateTimeFormat('sv', { timeZone: MONTH.zone, year: 'numeric', month: '2-digit' })
 
-const MONTH = new Intl.DateTimeFormat('sv', { timeZone: 'Europe/Berlin', year: 'numeric', month: '2-digit' })
+const totals = {
+  events: count<Usage>(),
+  bytes: bigintSum((event: Usage) => event.bytes),
+  cost: decimalSum((event: Usage) => decimal.multiply(event.bytes, event.price)),
+}
 
-months
-  .map(({ key: tenant, start, events, bytes, cost }) => {
-    return { tenant, month: MONTH.format(start), events, bytes, amount: decimal.round(cost, 2) }
-  })
-  // An invoice that is computed again has the key of the one that it replaces.
-  .keyBy(({ tenant, month }) => `${tenant}/${month}`)
-  .to('invoices')
+const months = usage.window({ ...MONTH, late: '3d' }).aggregate('months', totals, { emit: 'onClose' })
+const missed = months.late.window({ ...MONTH, late: '100d' }).aggregate('missed', totals, { emit: 'onChange' })
 
-months.late.merge(usage.late).to('unbilled')
+/** An invoice that is computed again has the key of the one that it replaces. */
+function toInvoices(results: Omit<typeof months, 'late'>) {
+  return results
+    .map(({ key: tenant, start, events, bytes, cost }) => {
+      return { tenant, month: MONTH_NAME.format(start), events, bytes, amount: decimal.round(cost, 2) }
+    })
+    .keyBy(({ tenant, month }) => `${tenant}/${month}`)
+}
+
+const invoices = toInvoices(months)
+invoices.to('invoices')
+toInvoices(missed).to('unbilled')
+// An invoice that is computed again may include what was missing before.
+invoices.map(() => null).to('unbilled')

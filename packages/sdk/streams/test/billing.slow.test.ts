@@ -57,6 +57,10 @@ it('bills by calendar month from doubled and late events, and reprocesses a mont
     seen += added.length
     return added.map(({ key, value }) => [key, { ...value, bytes: BigInt(value?.bytes ?? 0) }])
   }
+  const unbilled = async (): Promise<unknown[]> => {
+    const latest = new Map((await cluster.records('unbilled', { value: json() })).map(({ key, value }) => [key, value]))
+    return [...latest.values()].filter((value) => value !== null)
+  }
   const expectInvoices = (found: [unknown, unknown][], billed: readonly Usage[]): void => {
     expect(new Map(found)).toEqual(invoicesOf(billed))
     expect(found).toHaveLength(new Map(found).size)
@@ -72,13 +76,14 @@ it('bills by calendar month from doubled and late events, and reprocesses a mont
   )
   await send(arrivals.filter(({ timestamp }) => timestamp >= pause))
   expectInvoices([...early, ...(await bill())], events)
-  expect(await cluster.records('unbilled')).toEqual([])
+  expect(await unbilled()).toEqual([])
 
   // An event of April that arrives after the invoice is set aside. Reprocessing the month includes it.
   const missed = { ...(events[0] as (typeof events)[0]), id: 1n, at: new Date(MAY - DAY).toISOString() }
   await send([{ value: missed, timestamp: MAY + 40 * DAY, partition: 0 }])
   expect(await bill()).toEqual([])
-  expect(await cluster.records('unbilled', { value: json() })).toMatchObject([{ value: { id: 1 } }])
+  expect(await unbilled()).toMatchObject([{ tenant: missed.tenant, month: '2025-04', events: 1 }])
   await resetApplication(cluster.client, await planReset(cluster.client, 'billing'))
   expectInvoices(await bill({ from: APRIL }), [...events.filter(({ at }) => Date.parse(at) >= APRIL), missed])
+  expect(await unbilled()).toEqual([])
 })
