@@ -22,6 +22,8 @@ export interface InputsDeps extends OutageWatchDeps {
   readonly shared?: { readonly readers: SharedReaders; readonly bound?: Pick<BoundedRun, 'limit'> | undefined }
   readonly progress?: { readonly topicIds: Readonly<Record<string, string>> }
   readonly upstream?: ReadonlyMap<string, UpstreamWait>
+  /** See `upstreamBacklogs`. */
+  readonly backlogs?: ReadonlyMap<string, () => number>
 }
 
 /** The partitions that a task reads of one topic. */
@@ -133,8 +135,9 @@ export class Inputs implements Disposable {
    * input also has an entry for each such partition.
    */
   get unread(): string[] {
-    const isUnseen = ({ head, readAsOf }: Input): boolean => head === undefined && readAsOf === -Infinity
-    if (this.all.some(isUnseen)) void this.fetchEndOffsets()
+    const completeAt = ({ topic }: Input): number => this.deps.backlogs?.get(topic)?.() ?? -Infinity
+    const isUnseen = (input: Input): boolean => input.head === undefined && input.readAsOf <= completeAt(input)
+    if (this.all.some((input) => isUnseen(input) && completeAt(input) < Infinity)) void this.fetchEndOffsets()
     const hadOutage = this.outage.isRecent || this.deps.watch.outage.isRecent
     return this.all
       .filter((input) => hadOutage || input.head !== undefined || isUnseen(input) || input.offset < input.end)

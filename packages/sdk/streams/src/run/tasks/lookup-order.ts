@@ -11,7 +11,7 @@ import { NO_LIMITS, ownTime, rejectionReason, type TopicLimits, withAnyTime } fr
 import type { WrittenTopics } from '../commit/written-topics.ts'
 
 /** Returns the sources from which rows reach the last nodes, through any repartition topics, in topological order. */
-function sourcesOf(nodes: readonly Node[], last: readonly Node[]): SourceNode[] {
+export function sourcesOf(nodes: readonly Node[], last: readonly Node[]): SourceNode[] {
   const names = new Set(last.map(({ name }) => name))
   const repartitions = new Set<string>()
   for (const node of nodes.toReversed()) {

@@ -8,7 +8,7 @@ import { coalesce } from '../coalesce.ts'
 import type { RunSettings } from '../options.ts'
 import type { PartitionCounts } from '../partitions/counts.ts'
 import type { World } from '../world.ts'
-import { awaitedSources } from './lookup-order.ts'
+import { awaitedSources, sourcesOf } from './lookup-order.ts'
 
 /** How long a repartition topic whose records have no order to others counts as caught up after a check. */
 const CHECKED_MS = 100
@@ -63,6 +63,26 @@ export function upstreamWaits(
   }
   const repartitions = subTopology.sources.filter(({ role }) => role === 'repartition')
   return new Map(repartitions.map(({ topic }) => [topic, waitFor(topic)]))
+}
+
+/**
+ * Returns, for each repartition topic that a task reads, the time by which it had the results of the backlog with which
+ * the task started. That is Infinity while it is unknown. Until then, an upstream task that was idle at the last commit
+ * may only be slow to start, so the topic must not count as idle.
+ */
+export function upstreamBacklogs(
+  deps: WorkerDeps & Partial<Shared> & { readonly subTopology: SubTopology },
+  events: Events,
+): Map<string, () => number> {
+  const { topology, subTopology, placements, shared } = deps
+  const backlogs = new Map<string, () => number>()
+  if (!placements || !shared) return backlogs
+  for (const source of subTopology.sources.filter(({ role }) => role === 'repartition')) {
+    const sources = sourcesOf(topology.nodes, [source]).filter(({ topic }) => topic !== source.topic)
+    const commits = new UpstreamCommits({ ...deps, ...events, placements, shared }, sources)
+    backlogs.set(source.topic, () => commits.writtenBy(-Infinity))
+  }
+  return backlogs
 }
 
 /** The poll of each worker, which all its waiting tasks share. */
@@ -158,7 +178,7 @@ class UpstreamCommits {
         warnAt = Infinity
         settings.log.warn(
           { ...lagging[0] },
-          'a join waits for the task that processes earlier records of this partition',
+          'a step waits for the task that processes earlier records of this partition',
         )
       }
     }

@@ -131,7 +131,7 @@ it('waits for a task that is stuck, says so, and can stop meanwhile', async () =
   await using worker = await start(cluster, joining({ prices: after(released.promise) }), { log: { ...LOG, warn } })
   await expect
     .poll(() => warn.mock.calls)
-    .toContainEqual([{ topic: 'prices', partition: 0, offset: 0 }, expect.stringContaining('a join waits')])
+    .toContainEqual([{ topic: 'prices', partition: 0, offset: 0 }, expect.stringContaining('a step waits')])
   const closed = worker.close()
   released.resolve()
   await closed

@@ -112,6 +112,34 @@ it('emits its windows although their task restarts after it has committed the la
   expect(await results).toEqual(['1'])
 })
 
+it.for(['end', undefined] as const)(
+  'closes no window while an upstream task with a backlog is still starting (until: %s)',
+  async (until) => {
+    const topics = { in: { ...KEPT, records: [event(9)] }, out: KEPT }
+    await using cluster = await startCluster({ topics })
+    const app = streams('app', { idle: '200ms' })
+    app
+      .stream('in')
+      .repartition('spread')
+      .window({ tumbling: '1d', late: '2d' })
+      .aggregate('daily', { n: count() }, { emit: 'onClose' })
+      .map(({ n }) => n)
+      .to('out')
+    expect(await runToEnd(cluster, app, { clock: { now: () => event(9).timestamp + 1_000 } })).toEqual([])
+    await cluster.send('in', [event(9), event(5)])
+    const open = State.open.bind(State)
+    const spy = vi.spyOn(State, 'open').mockImplementation(async (deps, path, fill) => {
+      const hasResult = async () => (await cluster.records('out')).length > 0
+      if (path.endsWith('in-0')) await vi.waitUntil(hasResult, 3_000).catch(() => undefined)
+      return open(deps, path, fill)
+    })
+    onTestFinished(() => spy.mockRestore())
+    await using _ = await startWorker(cluster, app, { stateDir: await stateFolder(), ...(until && { until }) })
+    const [first] = await cluster.records('out', { count: 1, timeoutMs: 60_000 })
+    expect(first?.value).toBe('2')
+  },
+)
+
 it('ends although producers continue, also behind joins and asynchronous steps', async () => {
   const keys = Array.from({ length: 30 }, (_, at) => `k${at}`)
   const rows = { partitions: 2, records: keys.map((key) => ({ key, value: '"k0"' })) }
