@@ -33,7 +33,7 @@ it('previews, confirms and resets a stopped application', async () => {
         'shop will lose all its state and offsets. Its group and these topics will be deleted:',
         ...deleted.map((topic) => `  ${topic}`),
         'At its next start, it will read orders again.',
-        'orders no longer has its oldest records, so the state from these cannot be computed again.',
+        'orders no longer has its oldest records, so the state from these cannot be computed again. Start with the option from, or incomplete results will replace complete ones.',
         'Its results stay in counts, and will be written there again.',
       ],
     },

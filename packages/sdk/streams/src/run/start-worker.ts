@@ -39,7 +39,7 @@ export async function startWorker(
       storeSchemas = await prepareSchemas(client, topology, 'worker')
       plan = await planPlacements({ client, topology, settings }, stored?.placements)
       await prepareTopics(client, topology, settings, { stored, plan })
-      if (isNew && settings.onOutOfRange === 'fail') await checkRetained(client, topology)
+      if (isNew && settings.onOutOfRange === 'fail') await checkRetained({ world, client, topology, settings })
     }
     const versions = await checkTopology(client, { ...given, from: settings.from }, { ...settings, prepare })
     const placements = new Placements({ world, client, topology: versions.topology, settings })

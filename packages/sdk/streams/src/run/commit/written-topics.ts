@@ -188,7 +188,8 @@ function endsTransaction(outcome: unknown): boolean {
   return isRetriable(outcome) || (outcome instanceof KafkaError && outcome.code === ErrorCode.INVALID_PRODUCER_EPOCH)
 }
 
-function parseRetention(configs: readonly ConfigEntry[]): number {
+/** Returns the age of a record's timestamp at which a topic may delete it. */
+export function parseRetention(configs: readonly ConfigEntry[]): number {
   const text = (name: string): string => configs.find((entry) => entry.name === name)?.value ?? ''
   const isByTimestamp = text('cleanup.policy').includes('delete') && text('message.timestamp.type') !== 'LogAppendTime'
   return isByTimestamp && Number(text('retention.ms')) >= 0 ? Number(text('retention.ms')) : Infinity

@@ -1,11 +1,14 @@
 // The option `from` of `app.run`. It is a fact of the application's state, and so is stored with the topology.
 import { MillraceError, namedCommand, pluralize } from '@millrace/base'
-import type { Client, NewOffset } from '@millrace/client'
+import { AuthorizationError, type Client, type NewOffset } from '@millrace/client'
 import { describe, type Description } from '../../graph/describe.ts'
 import { Lineage } from '../../graph/lineage.ts'
 import type { Topology } from '../../graph/topology.ts'
+import { parseRetention } from '../commit/written-topics.ts'
 import { leaderless } from '../input/logs.ts'
+import type { RunSettings } from '../options.ts'
 import { isRunning } from '../versions/stored-topology.ts'
+import type { World } from '../world.ts'
 
 /** Returns `from` for each input that it applies to. A join needs the earlier values of its other side. */
 export function startTimes(topology: Topology): ReadonlyMap<string, number> {
@@ -34,22 +37,42 @@ export function checkStart({ application, from }: Description, wanted: number | 
   )
 }
 
+interface RetentionDeps {
+  readonly world: Pick<World, 'wallMs'>
+  readonly client: Client
+  readonly topology: Topology
+  readonly settings: Pick<RunSettings, 'clock'>
+}
+
 /** Throws if an input may have lost records since `from`, so that partial results would replace complete ones. */
-export async function checkRetained(client: Client, topology: Topology): Promise<void> {
+export async function checkRetained({ world, client, topology, settings }: RetentionDeps): Promise<void> {
   const { outputs } = new Lineage(describe(topology))
-  for (const [topic, from] of await unreadInputs(client, topology)) {
+  const now = settings.clock?.now() ?? world.wallMs()
+  for (const [topic, from] of startTimes(topology)) {
     if (outputs.includes(topic)) continue
     const starts = await findStarts(client, topic, from)
+    // An earlier record that remains proves little beyond the retention, because it may have been written late.
+    const isExpired = from < now - (await readRetention(client, topic))
     for (const [partition, first] of (await client.admin.topicOffsets(topic, 'earliest')).entries()) {
       if (first === null) throw leaderless(topic, partition)
-      if (first === 0 || first < (starts[partition] ?? 0)) continue
+      const hasEarlier = first < (starts[partition] ?? 0)
+      if (first === 0 || (hasEarlier && !isExpired)) continue
+      const reason = hasEarlier ? 'its retention.ms does not reach back to' : 'has none from before'
       throw new MillraceError(
         'REQUEST_REFUSED',
-        `${topology.name} may miss events since ${new Date(from).toISOString()}: partition ${partition} of ${topic} has lost its first ${pluralize(first, 'record')}, and has none from before that time.`,
+        `${topology.name} may miss events since ${new Date(from).toISOString()}: partition ${partition} of ${topic} has lost its first ${pluralize(first, 'record')}, and ${reason} that time.`,
         { fix: "Choose a later from. To start with the records that remain, set onOutOfRange to 'earliest' once." },
       )
     }
   }
+}
+
+/** Returns Infinity if the user may not read the topic's settings. */
+function readRetention({ admin }: Client, topic: string): Promise<number> {
+  return admin.topicConfigs(topic).then(parseRetention, (error: unknown) => {
+    if (!(error instanceof AuthorizationError)) throw error
+    return Infinity
+  })
 }
 
 /**

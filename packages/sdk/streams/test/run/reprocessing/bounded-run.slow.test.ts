@@ -273,6 +273,25 @@ it('does not start from a time whose records may have been deleted', async () =>
   expect(await runToEnd(cluster, daily(), { from, onOutOfRange: 'earliest' })).toEqual(['a 5: 1', 'a 9: 1'])
 })
 
+it('refuses such a time too if an operator has set the offsets to it', async () => {
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, records: [event(9), event(9)] }, out: KEPT } })
+  await cluster.client.admin.deleteRecords('in', 0, 1)
+  await cluster.client.admin.groups.alterOffsets('app', [{ topic: 'in', partition: 0, offset: 1 }])
+  await expect(runToEnd(cluster, daily(), { from: TODAY - 9 * DAY })).rejects.toThrow('has lost its first 1 record')
+})
+
+it('does not start from a time beyond the retention, even if an earlier event that came late remains', async () => {
+  const records = [event(9), event(12), event(5)]
+  const configs = { 'retention.ms': String(7 * DAY) }
+  await using cluster = await startCluster({ topics: { in: { configs, records }, out: KEPT } })
+  const from = TODAY - 9 * DAY
+  expect(await runToEnd(cluster, daily(), { from })).toEqual(['a 5: 1', 'a 9: 1'])
+  await reset(cluster)
+  await cluster.client.admin.deleteRecords('in', 0, 1)
+  await expect(runToEnd(cluster, daily(), { from })).rejects.toThrow('its retention.ms does not reach back')
+  expect(await runToEnd(cluster, daily(), { from: TODAY - 5 * DAY })).toEqual(['a 5: 1'])
+})
+
 it('reads a stream that only fills a table from before the start', async () => {
   const topics = {
     in: { ...KEPT, records: [event(19), event(2)] },
