@@ -1,14 +1,10 @@
 // Plans the erasure of keys as people name them: in every byte form, and in every topic that holds copies of them.
-import { isUtf8 } from 'node:buffer'
 import {
   asBuffer,
-  isJsonObject,
   isQueueDeadLetterTopic,
   isRetryTopic,
   ownerOf,
-  parseExactJson,
   scheduleTopic,
-  toChunks,
   undeliverableTopic,
 } from '@millrace/base'
 import {
@@ -19,7 +15,7 @@ import {
   findAuthorizationError,
   retryTopic,
 } from '@millrace/client'
-import { findConsumerGroups, MAX_ERASED_KEYS, selectedKey } from '@millrace/client/internal'
+import { findConsumerGroups, keyAsText, keyMeaning, selectedKey, toSelections } from '@millrace/client/internal'
 
 /** What a user wants to erase. */
 export interface ErasureRequest {
@@ -33,6 +29,8 @@ export interface ErasureRequest {
    * failed. Without this function, keys are compared only as bytes.
    */
   readonly decodeKeys?: (records: readonly ConsumedRecord[]) => Promise<readonly (string | Error | null)[]>
+  /** Topics that need no search, because they are erased already. Their retry and dead letter topics do. */
+  readonly erased?: readonly string[]
   /** Called after each batch of records that was read. */
   readonly onProgress?: (topic: string, records: number) => void
 }
@@ -87,7 +85,8 @@ export async function planErasure(client: Client, request: ErasureRequest): Prom
   const unmatched = new Set([...request.keys, ...request.prefixes])
   const wanted = { ...request, unmatched }
   for (const origin of request.topics) {
-    for (const target of withCompanions({ topic: origin })) erasures.push(await search(client, target, wanted))
+    if (request.erased?.includes(origin) !== true)
+      for (const target of withCompanions({ topic: origin })) erasures.push(await search(client, target, wanted))
     const headers = Object.fromEntries(ORIGIN_HEADERS.map((name) => [name, origin]))
     const related = new Set([...request.deadLetterTopics, ...(await topicsOfReaders(client, origin))])
     for (const topic of new Set([...ofGroups, ...related]))
@@ -132,7 +131,7 @@ async function search(
 ): Promise<Search> {
   const { topic } = target
   const forms = new Map(request.keys.map((key) => [latin1(key), key]))
-  const [byBytes, byMeaning] = [finder(request, latin1), finder(request, utf8, meaningOf)]
+  const [byBytes, byMeaning] = [finder(request, latin1), finder(request, keyAsText, keyMeaning)]
   const counts = { read: 0, records: 0, undecodable: 0, hasOrigin: false }
   const consumer = client.consumer({
     assign: [{ topic }],
@@ -148,7 +147,7 @@ async function search(
     const decoded = await request.decodeKeys?.(records)
     for (const [at, { key, value }] of records.entries()) {
       const [bytes, text] = [latin1(key), decoded?.[at]]
-      const meaning = text === undefined || text instanceof Error ? null : meaningOf(text ?? utf8(key))
+      const meaning = text === undefined || text instanceof Error ? null : keyMeaning(text ?? keyAsText(key))
       const [exact, meant] = [byBytes(bytes), meaning === null ? [] : byMeaning(meaning)]
       const isSelected = exact.length > 0 || forms.has(bytes)
       const isOtherForm = !isSelected && meant.length > 0
@@ -184,40 +183,6 @@ function finder(
   ]
 }
 
-/** Divides keys and prefixes among as many erasures as they need. */
-export function toSelections(
-  target: Target,
-  keys: readonly Uint8Array[],
-  prefixes: readonly Uint8Array[],
-): readonly ErasureSelection[] {
-  const items = [
-    ...prefixes.map((bytes) => ({ bytes, isPrefix: true })),
-    ...keys.map((bytes) => ({ bytes, isPrefix: false })),
-  ]
-  return Array.from(toChunks(items, MAX_ERASED_KEYS), (chunk) => ({
-    ...target,
-    keys: chunk.filter(({ isPrefix }) => !isPrefix).map(({ bytes }) => bytes),
-    prefixes: chunk.filter(({ isPrefix }) => isPrefix).map(({ bytes }) => bytes),
-  }))
-}
-
-/**
- * Returns one text for all spellings of a key: a JSON string without its quotes, and other JSON without spaces and
- * with sorted fields. A bare number stays as it is, because `1.10` and `1.1` may be different IDs.
- */
-function meaningOf(text: string): string {
-  if (!/^\s*["[{]/.test(text)) return text
-  const sorted = (_name: string, value: unknown): unknown =>
-    isJsonObject(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value
-  const value = parseExactJson(text) ?? text
-  return typeof value === 'string' ? value : JSON.stringify(value, sorted)
-}
-
 function latin1(bytes: Uint8Array): string {
   return asBuffer(bytes).toString('latin1')
-}
-
-/** Bytes that are not UTF-8 become a text that no other bytes become. */
-function utf8(bytes: Uint8Array): string {
-  return isUtf8(bytes) ? asBuffer(bytes).toString() : `\uD800${latin1(bytes)}`
 }

@@ -109,7 +109,7 @@ export class Erasures implements BrokerErasures {
   async erase(request: EraseRecordsRequest): Promise<EraseRecordsResponse> {
     const { membership, known, updates } = this.#deps
     const { image } = membership
-    const { id, keyHeader, headers } = request
+    const { id, keyHeader, headers, keySuffixBytes, before } = request
     const problem = requestProblem(request)
     if (problem !== null) return fail(ErrorCode.INVALID_REQUEST, problem)
     const recorded = image.table('erasure').get(id)
@@ -118,11 +118,25 @@ export class Erasures implements BrokerErasures {
     if (topic === null) return fail(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'the topic does not exist')
     const refusal = erasureRefusal(image, topic.name)
     if (refusal !== null) return fail(ErrorCode.POLICY_VIOLATION, refusal)
-    const keepsTombstones = topicSettings(image, topic.name, this.#properties).log.cleanupPolicy.includes('compact')
+    const { cleanupPolicy } = topicSettings(image, topic.name, this.#properties).log
+    const keepsTombstones = request.keepsTombstones || cleanupPolicy.includes('compact')
+    if (before.length > topic.partitions.length)
+      return fail(
+        ErrorCode.INVALID_REQUEST,
+        `the topic has only ${topic.partitions.length} partitions, not ${before.length}`,
+      )
     if (request.validateOnly) return succeed(keepsTombstones)
     // With one secret for all erasures of a topic, each key is hashed once.
     const secret = known.topics.get(topic.id)?.all.at(-1)?.secret ?? randomUuid(this.#env.world.random)
-    const rule = { secret, hashes: hashKeys(secret, request), keyHeader, headers, keepsTombstones }
+    const rule = {
+      secret,
+      hashes: hashKeys(secret, request),
+      keyHeader,
+      headers,
+      keySuffixBytes,
+      keepsTombstones,
+      before,
+    }
     const ends = await this.#findEnds(topic)
     const missing = ends.indexOf(undefined)
     if (missing >= 0) return fail(ErrorCode.LEADER_NOT_AVAILABLE, `${topic.name}-${missing} has no working leader`)
@@ -268,7 +282,9 @@ function fail(errorCode: ErrorCode, errorMessage: string): EraseRecordsResponse 
   return { errorCode, errorMessage, keepsTombstones: false }
 }
 
-function requestProblem({ keys, prefixes, keyHeader, headers }: EraseRecordsRequest): string | null {
+function requestProblem(request: EraseRecordsRequest): string | null {
+  const { keys, prefixes, keyHeader, headers, keySuffixBytes, before } = request
+  if (keySuffixBytes < 0 || before.some((offset) => offset < 0)) return 'a suffix length or an offset is negative'
   const count = keys.length + prefixes.length
   if (count === 0 || count > MAX_ERASED_KEYS)
     return `an erasure has 1 to ${MAX_ERASED_KEYS} keys and prefixes, not ${count}`

@@ -70,7 +70,9 @@ export const TABLE_RECORDS = [
     hashes: array(struct({ prefixLength: int32, values: array(uuid) })),
     keyHeader: nullableString,
     headers: array(struct({ key: string, value: string })),
+    keySuffixBytes: int32,
     keepsTombstones: bool,
+    before: array(int64),
     ends: array(struct({ epoch: int32, endOffset: int64 })),
   }),
   // The key is the ID of the erasure. `brokers` and the partitions in `tiers` are clean, and so is the restore point

@@ -8,7 +8,16 @@ function start() {
   const { id: topicId, partitions } = cluster.topic('people', [[1, 2]])
   const begin = (more: Partial<Erasure> = {}, id = randomUuid(cluster.random)) => {
     const ends = partitions.map(({ leaderEpoch: epoch }) => ({ epoch, endOffset: 5 }))
-    const rule = { secret: id, hashes: [], keyHeader: null, headers: [], keepsTombstones: false, ends }
+    const rule = {
+      secret: id,
+      hashes: [],
+      keyHeader: null,
+      headers: [],
+      keySuffixBytes: 0,
+      keepsTombstones: false,
+      before: [],
+      ends,
+    }
     const erasure = { ...rule, topicId, topic: 'people', requestedMs: 1, ...more }
     return { id, ...cluster.ask({ kind: 'beginErasure', id, erasure, isFromBucket: false }) }
   }

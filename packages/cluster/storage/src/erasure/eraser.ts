@@ -38,7 +38,11 @@ export interface ErasureRule {
   readonly keyHeader: string | null
   /** Unless this is empty, a record must have one of these headers. */
   readonly headers: readonly { readonly key: string; readonly value: string }[]
+  /** The number of bytes at the end of each key that are not compared. */
+  readonly keySuffixBytes: number
   readonly keepsTombstones: boolean
+  /** Unless this is empty, a record's offset must also be below the entry of its partition. */
+  readonly before: readonly number[]
   /** The end of each partition, by its number. */
   readonly ends: readonly ErasureEnd[]
 }
@@ -47,6 +51,7 @@ export interface ErasureRule {
 interface Lookup {
   readonly secret: Int32Array
   readonly keyHeader: string | null
+  readonly keySuffixBytes: number
   readonly prefixLength: number
   /** The first words of the hashes, which rule out most keys without an allocation. */
   readonly words: Set<number>
@@ -128,13 +133,14 @@ export class Eraser {
 
   #isErased(partition: number, epoch: number, record: RecordReader): boolean {
     this.#lookups ??= buildLookups(this.#rules)
-    for (const { secret, keyHeader, prefixLength, words, rules } of this.#lookups) {
+    for (const { secret, keyHeader, keySuffixBytes, prefixLength, words, rules } of this.#lookups) {
       const key = keyHeader === null ? record.key : headerOf(record, keyHeader)
-      if (key === null || key.length < prefixLength) continue
-      sipHash(secret, prefixLength < 0 ? key : key.subarray(0, prefixLength), digest)
+      if (key === null || key.length - keySuffixBytes < Math.max(0, prefixLength)) continue
+      const length = prefixLength < 0 ? key.length - keySuffixBytes : prefixLength
+      sipHash(secret, length === key.length ? key : key.subarray(0, length), digest)
       if (!words.has(digest[0] as number)) continue
       for (const rule of rules.get(digestId()) ?? [])
-        if (precedes(epoch, record.offset, rule.ends[partition]) && applies(rule, record)) return true
+        if (precedes(epoch, record.offset, rule.ends[partition]) && applies(rule, partition, record)) return true
     }
     return false
   }
@@ -144,7 +150,8 @@ function precedes(epoch: number, offset: number, end: ErasureEnd | undefined): b
   return end !== undefined && (epoch < end.epoch || (epoch === end.epoch && offset < end.endOffset))
 }
 
-function applies({ keepsTombstones, headers }: ErasureRule, record: RecordReader): boolean {
+function applies({ keepsTombstones, before, headers }: ErasureRule, partition: number, record: RecordReader): boolean {
+  if (before.length > 0 && record.offset >= (before[partition] ?? 0)) return false
   if (keepsTombstones && record.value === null) return false
   const has = (wanted: ErasureRule['headers'][number]): boolean =>
     record.headers.some(
@@ -166,10 +173,12 @@ function buildLookups(all: readonly ErasureRule[]): readonly Lookup[] {
   const lookups = new Map<string, Lookup>()
   for (const rule of all)
     for (const { prefixLength, values } of rule.hashes) {
-      const { secret, keyHeader } = rule
-      const { words, rules } = getOrInsert(lookups, JSON.stringify([secret, keyHeader, prefixLength]), () => ({
+      const { secret, keyHeader, keySuffixBytes } = rule
+      const id = JSON.stringify([secret, keyHeader, keySuffixBytes, prefixLength])
+      const { words, rules } = getOrInsert(lookups, id, () => ({
         secret: secretWords(secret),
         keyHeader,
+        keySuffixBytes,
         prefixLength,
         words: new Set<number>(),
         rules: new Map<Uuid, ErasureRule[]>(),

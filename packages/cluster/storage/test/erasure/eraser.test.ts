@@ -20,7 +20,8 @@ function eraser(more: Partial<ErasureRule> = {}): Eraser {
     { prefixLength: 2, values: [hashOf('a/')] },
   ]
   const ends = [{ epoch: 3, endOffset: 12 }]
-  return new Eraser([{ secret: SECRET, hashes, keyHeader: null, headers: [], keepsTombstones: false, ends, ...more }])
+  const rule = { secret: SECRET, hashes, keyHeader: null, headers: [], keySuffixBytes: 0, keepsTombstones: false }
+  return new Eraser([{ ...rule, before: [], ends, ...more }])
 }
 
 function batchOf(keys: readonly (string | null)[], options: BatchOptions = {}, value: string | null = 'v'): Uint8Array {
@@ -42,6 +43,18 @@ test.each([
   [4, 0, [0, 1]],
 ])('of a batch of epoch %i at offset %i, %j were written after the erasure', (leaderEpoch, baseOffset, kept) => {
   expect(offsetsOf(eraser().erase(0, batchOf(['ada', 'ada'], { leaderEpoch, baseOffset })))).toEqual(kept)
+})
+
+test('a suffix is no part of a key or a prefix', () => {
+  const batch = batchOf(['ada01', 'ada', 'adam1', 'adam01', 'a/01', 'a/1', '1'])
+  expect(offsetsOf(eraser({ keySuffixBytes: 2 }).erase(0, batch))).toEqual([1, 3, 5, 6])
+})
+
+test('the records from a given offset on stay, as do the partitions without one', () => {
+  const ends = [0, 1].map(() => ({ epoch: 3, endOffset: 12 }))
+  const batch = batchOf(['ada', 'ada', 'ada'])
+  const kept = [0, 1].map((partition) => offsetsOf(eraser({ ends, before: [2] }).erase(partition, batch)))
+  expect(kept).toEqual([[2], [0, 1, 2]])
 })
 
 test('an emptied batch keeps its producer, or becomes a gap', () => {

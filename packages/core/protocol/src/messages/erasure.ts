@@ -38,13 +38,19 @@ export const EraseRecordsRequest = message({
     keyHeader: nullableString,
     /** Unless this is empty, only records with one of these headers are erased. */
     headers: array(struct({ key: string, value: string })),
+    /** The number of bytes at the end of each key that are not compared. */
+    keySuffixBytes: int32,
+    /** Keeps the keys' tombstones even if the topic is not compacted. */
+    keepsTombstones: bool,
+    /** Unless this is empty, only records before these offsets are erased. A partition without one keeps all. */
+    before: array(int64),
     /** Only checks that the topic allows an erasure. */
     validateOnly: bool,
   },
 })
 export type EraseRecordsRequest = TypeOf<typeof EraseRecordsRequest>
 
-/** `keepsTombstones` is true for a compacted topic. */
+/** `keepsTombstones` is true for a compacted topic, and if the request says so. */
 export const EraseRecordsResponse = message({
   ...ERASE,
   name: 'EraseRecordsResponse',

@@ -36,7 +36,7 @@ function forEarlierTopic(erasure: Erasure, backup: ClusterImage): [Uuid, Erasure
   if (backup.table('erasure').values().some(isSameRequest)) return []
   // The records that are written after a restore or undelete have at least this epoch.
   const ends = topic.partitions.map(({ leaderEpoch }) => ({ epoch: leaderEpoch + UNDELETE_GAP, endOffset: 0 }))
-  const repeated = { ...erasure, topicId: topic.id, ends }
+  const repeated = { ...erasure, topicId: topic.id, ends, before: [] }
   // Every attempt must find the same ID, and a leading dash would make it look like an option.
   return [[`A${erasureHash(erasure.secret, Buffer.from(JSON.stringify(repeated))).slice(1)}`, repeated]]
 }

@@ -21,13 +21,17 @@ export interface ErasureSelection {
   readonly keyHeader?: string
   /** Restricts the erasure to records with at least one of these headers, such as the origin of a dead letter. */
   readonly headers?: Readonly<Record<string, string>>
+  /** The number of bytes at the end of each key that are not compared, such as 8 for the start of a window. */
+  readonly keySuffixBytes?: number
+  /** Restricts the erasure to the records before these offsets, by partition. A partition without one keeps all. */
+  readonly before?: readonly number[]
 }
 
 /** The options of `admin.erase`. */
 export interface EraseOptions extends ChangeOptions {
   /**
-   * Whether to write a tombstone for each erased key of a compacted topic, so that its readers delete the key too. That
-   * reads the topic first. Default true. Pass false if you have written the tombstones yourself.
+   * Whether to write a tombstone for each erased key, so that the topic's readers delete the key too. That reads the
+   * topic first. By default, only a compacted topic gets them. Pass false if you have written them yourself.
    */
   readonly tombstones?: boolean
 }
@@ -91,7 +95,7 @@ export async function previewErasure(call: AdminCall, selection: ErasureSelectio
 }
 
 export async function erase(call: AdminCall, selection: ErasureSelection, options: EraseOptions): Promise<string> {
-  const { topic, keys = [], prefixes = [], keyHeader = null, headers = {} } = selection
+  const { topic, keys = [], prefixes = [], keyHeader = null, headers = {}, keySuffixBytes = 0, before = [] } = selection
   // A cleared first bit keeps the ID from starting with a dash, which command lines take for an option.
   const bytes = hash('sha256', call.cluster.world.uuid(), 'buffer')
   const id = uuidFromBytes(bytes.fill(bytes.readUInt8(0) >> 1, 0, 1))
@@ -102,17 +106,20 @@ export async function erase(call: AdminCall, selection: ErasureSelection, option
     prefixes: prefixes.map(toBytes),
     keyHeader,
     headers: Object.entries(headers).map(([key, value]) => ({ key, value })),
+    keySuffixBytes,
+    keepsTombstones: options.tombstones === true,
+    before,
   }
   unwrapOne(await describeTopics(call, [topic]))
-  const isCompacted = await send(call, { ...fields, validateOnly: true })
+  const keepsTombstones = await send(call, { ...fields, validateOnly: true })
   if (options.validateOnly === true) return id
   // The tombstones come first, because nothing could tell which keys need one after the erasure.
-  if (isCompacted && options.tombstones !== false) await writeTombstones(call, selection)
+  if (keepsTombstones && options.tombstones !== false) await writeTombstones(call, selection)
   await send(call, { ...fields, validateOnly: false })
   return id
 }
 
-/** Resolves with whether the topic is compacted. */
+/** Resolves with whether the erasure keeps tombstones. */
 function send(call: AdminCall, request: EraseRecordsRequest): Promise<boolean> {
   const what = `erasure in topic ${request.topic}`
   return call.retry(what, async () => {
@@ -178,10 +185,11 @@ async function* readAll({ cluster, retryPolicy }: AdminCall, topic: string): Asy
 
 /** Returns the test by which the brokers select records, except that it knows the keys instead of their hashes. */
 function matcher(selection: ErasureSelection): (record: ConsumedRecord) => boolean {
-  const { keys = [], prefixes = [] } = selection
+  const { keys = [], prefixes = [], before = [] } = selection
   const wanted = new Set(keys.map((key) => latin1(toBytes(key))))
   const starts = prefixes.map((prefix) => latin1(toBytes(prefix)))
   return (record: ConsumedRecord): boolean => {
+    if (before.length > 0 && record.offset >= (before[record.partition] ?? 0)) return false
     const bytes = selectedKey(record, selection)
     const key = bytes && latin1(bytes)
     return key !== null && (wanted.has(key) || starts.some((start) => key.startsWith(start)))
@@ -191,12 +199,14 @@ function matcher(selection: ErasureSelection): (record: ConsumedRecord) => boole
 /** Returns the bytes that an erasure takes for a record's key, or null if it ignores the record. */
 export function selectedKey(
   record: ConsumedRecord,
-  { keyHeader, headers = {} }: Pick<ErasureSelection, 'keyHeader' | 'headers'>,
+  { keyHeader, headers = {}, keySuffixBytes = 0 }: Pick<ErasureSelection, 'keyHeader' | 'headers' | 'keySuffixBytes'>,
 ): Uint8Array | null {
   const isWanted = ({ key, value }: RecordHeader): boolean =>
     value !== null && Object.hasOwn(headers, key) && asBuffer(value).toString() === headers[key]
   if (Object.keys(headers).length > 0 && !record.headers.some(isWanted)) return null
-  return keyHeader === undefined ? record.key : (record.headers.findLast(({ key }) => key === keyHeader)?.value ?? null)
+  const key =
+    keyHeader === undefined ? record.key : record.headers.findLast((header) => header.key === keyHeader)?.value
+  return key && key.length >= keySuffixBytes ? key.subarray(0, key.length - keySuffixBytes) : null
 }
 
 function toBytes(data: Data): Uint8Array {
@@ -207,7 +217,7 @@ function latin1(bytes: Uint8Array): string {
   return asBuffer(bytes).toString('latin1')
 }
 
-const { flag, listOf, objectOf, optional, recordOf, text } = argument
+const { flag, integerAtLeast, listOf, objectOf, optional, recordOf, text } = argument
 const dataList = optional(listOf({ expected: 'a string or bytes', fits: isData }, 'a list of strings or bytes'))
 const ID = { expected: 'the ID of an erasure', fits: (value: unknown) => typeof value === 'string' && isUuid(value) }
 const SELECTION = objectOf<ErasureSelection>(
@@ -218,8 +228,10 @@ const SELECTION = objectOf<ErasureSelection>(
     prefixes: dataList,
     keyHeader: optional(text),
     headers: optional(recordOf(text, 'an object with the values of headers')),
+    keySuffixBytes: optional(integerAtLeast(0)),
+    before: optional(listOf(integerAtLeast(0), 'a list of offsets')),
   },
-  notIgnored(/./, 'topic, keys, prefixes, keyHeader and headers'),
+  notIgnored(/./, 'topic, keys, prefixes, keyHeader, headers, keySuffixBytes and before'),
 )
 
 export const ERASURE = {
