@@ -20,13 +20,14 @@ const BUCKET = {
 export function withErasures(random: Plan): Plan {
   const draw = new Draw(new SeededRandom(`erasures/${random.seed}`))
   const plan = draw.chance(20) ? withDiskMoves(random) : random
-  // After a large jump of a clock, restore points do not expire within a run.
-  const hasBucket = draw.chance(50) && !plan.acts.some((act) => act.kind === 'clock-jump' && Math.abs(act.byMs) > 2_000)
+  const hasBucket = draw.chance(50)
   const topic = draw.weighted({ plain: 2, compacted: 1, tiered: hasBucket ? 5 : 0 })
   const { replicas } = defaultReplication(plan.nodes)
   const { finalizesAtUs } = plan
-  // A bucket delays the deletion of a topic, so that two concurrent deletions of it can both succeed.
-  const { recurring: _, ...others } = plan.clients
+  const earlier = <T extends { readonly atUs: number }>(event: T): T => ({
+    ...event,
+    atUs: Math.floor((event.atUs * HORIZON_US) / plan.horizonUs),
+  })
   return {
     ...plan,
     ...(finalizesAtUs !== undefined && { finalizesAtUs: Math.min(finalizesAtUs, HORIZON_US / 4) }),
@@ -36,12 +37,10 @@ export function withErasures(random: Plan): Plan {
       'transaction.abort.timed.out.transaction.cleanup.interval.ms': '1000',
       ...(hasBucket && BUCKET),
     },
-    clients: { ...(hasBucket ? others : plan.clients), rates: { ...others.rates, thinkMeanUs: 300_000 } },
+    clients: { ...plan.clients, rates: { ...plan.clients.rates, thinkMeanUs: 300_000 } },
     erasures: { topic, hasBucket, replicas, pauseMs: draw.pick([500, 2_000]) },
     horizonUs: HORIZON_US,
-    acts: plan.acts.map((act) => ({ ...act, atUs: Math.floor((act.atUs * HORIZON_US) / plan.horizonUs) })),
-    // A broker that stays down holds back every receipt, and so does an operator's copy of a partition.
-    foreign: [],
-    lost: [],
+    acts: plan.acts.map(earlier),
+    foreign: (plan.foreign ?? []).map(earlier),
   }
 }

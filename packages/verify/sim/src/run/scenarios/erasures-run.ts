@@ -60,9 +60,13 @@ export class ErasuresRun implements ScenarioRun {
   }
 
   async run(): Promise<void> {
+    this.#programs.isCalm = true
+  }
+
+  /** A broker that stays down holds back every receipt. */
+  async finish(): Promise<void> {
     const { driver, cluster, invariants } = this.#deps
     const { ledger } = this.#programs
-    this.#programs.isCalm = true
     await this.#complete('clients-come-to-an-end', () => this.#working)
     await driver.waitUntil('erasures-finish', () => {
       const [first] = erasuresIn(invariants.image, 'logs', 'tiers', 'backup', 'done')
