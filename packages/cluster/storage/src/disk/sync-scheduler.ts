@@ -11,6 +11,8 @@ export type SyncSchedule = (targets: number) => number
 export interface SyncTarget {
   /** Begins this target's sync, which covers everything that was written before this call. */
   beginSync(): SyncWork
+  /** Called instead of `SyncWork.finished` if the scheduler has ended, also for a sync that never began. */
+  abandon?(error: IoError): void
 }
 
 /** One target's part of a round. */
@@ -37,6 +39,8 @@ export class SyncScheduler {
   private readonly dirty = new Set<SyncTarget>()
   /** The targets that the next round must sync, even if it skips other dirty targets. */
   private readonly urgent = new Set<SyncTarget>()
+  /** The targets of the running round. */
+  private current: ReadonlySet<SyncTarget> = new Set()
   private timer: Timer | null = null
   private scheduled = false
   private syncAll = false
@@ -59,7 +63,7 @@ export class SyncScheduler {
 
   /** Starts a background sync of the target at the end of this turn. Pass null to sync all dirty targets. */
   syncSoon(target: SyncTarget | null): void {
-    if (this.ended) return
+    if (this.ended) return target?.abandon?.(this.failure as IoError)
     if (target === null) this.syncAll = true
     else this.urgent.add(target)
     if (this.scheduled || this.running) return
@@ -98,6 +102,7 @@ export class SyncScheduler {
     this.ended = true
     this.failure ??= why
     this.timer?.cancel()
+    for (const target of this.urgent.union(this.current)) target.abandon?.(this.failure)
     this.dirty.clear()
     this.urgent.clear()
     const { waiting } = this
@@ -127,6 +132,7 @@ export class SyncScheduler {
       this.dirty.clear()
     }
     this.running = true
+    this.current = targets
     const begun: SyncWork[] = []
     const run = (target: SyncTarget, done: Done<void>): void => {
       if (schedule(targets.size) < begun.length / targets.size && !this.isRequested && !this.ended)
@@ -140,8 +146,9 @@ export class SyncScheduler {
 
   private finish(begun: readonly SyncWork[], waiters: readonly Done<void>[], error: IoError | null): void {
     this.running = false
+    if (error !== null && !this.ended) return this.fail(error, [...waiters, ...this.waiting])
+    this.current = new Set()
     if (this.ended) return this.reject(waiters)
-    if (error !== null) return this.fail(error, [...waiters, ...this.waiting])
     for (const work of begun) work.finished()
     this.options.roundEnded()
     for (const done of waiters) done(null)

@@ -1,5 +1,4 @@
 import { type DirEntry, fromCallback, IoError, type Uuid } from '@millrace/base'
-import type { Step } from '../disk/flow.ts'
 import { parseJournalName } from '../disk/file-names.ts'
 import { Throttler } from '../disk/throttler.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
@@ -9,7 +8,6 @@ import type { Eraser } from './eraser.ts'
 import { type LeftoverDeps, Leftovers } from './leftovers.ts'
 import { LogErasure } from './log-erasure.ts'
 import type { ErasedDirectory, ErasedTopic } from './types.ts'
-import { watchedStep } from './watched-step.ts'
 
 const POLL_US = 50_000
 const JOURNAL_POLLS = 40
@@ -64,11 +62,10 @@ export class DirectoryErasure implements ErasedDirectory<PartitionLog> {
         entries.flatMap(({ name, kind }) => (kind === 'file' && parseJournalName(name) !== null ? name : [])),
       )
     }
-    const wait = (step: Step): Promise<void> => watchedStep(world.timers, step, () => this.#checkOpen())
     return this.#run(async () => {
-      if (journal !== null) await wait((done) => journal.flush(done))
+      if (journal !== null) await fromCallback<void>((done) => journal.flush(done))
       let old = await listFiles()
-      if (journal !== null) await wait((done) => journal.eraseNow(done))
+      if (journal !== null) await fromCallback<void>((done) => journal.eraseNow(done))
       for (let polls = 0; ; polls++) {
         old = old.intersection(await listFiles())
         const [left] = old

@@ -1,6 +1,6 @@
 // The files of a topic that have records but are not segments of a log. Those that wait for their removal must be gone.
 // Those that were set aside for an operator are rewritten, because they may have the last copy of other records.
-import { type DirEntry, type File, fromCallback, IoError, readSmallFile, type Uuid } from '@millrace/base'
+import { type DirEntry, fromCallback, IoError, readSmallFile, type Uuid } from '@millrace/base'
 import { BatchCheck, MAX_INFLATED_BYTES } from '@millrace/records'
 import { parsePartitionMetadata } from '../directory/checkpoint-text.ts'
 import { type BatchRun, findRuns } from '../directory/segment-salvage.ts'
@@ -10,6 +10,7 @@ import type { LogDeps } from '../log/log-deps.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import { visitBatches } from '../segment/record-reader.ts'
 import { type ErasedFile, ErasingVisitor } from './erasing-visitor.ts'
+import { writeSyncedFile } from './synced-file.ts'
 import type { ErasedTopic } from './types.ts'
 
 const RECORD_FILE = /^\d{20}(\.\d+)?\.(log|journal)\b/
@@ -113,17 +114,10 @@ export class Leftovers {
     const isIntact = runs.reduce((bytes, { from, to }) => bytes + to - from, 0) === size
     if (isIntact && !(await this.#visit(source, runs))) return
     if (!space.hasSpaceFor(size)) throw new IoError('ENOSPC', path, 'the disk has no room for a copy of the file')
-    const file = await fromCallback<File>((done) => disk.open(`${path}.tmp`, 'create', done))
-    const write = async (): Promise<void> => {
-      try {
-        await this.#visit(source, runs, (batch) => file.appendBlocking([batch]))
-        await fromCallback<void>((done) => file.sync(done))
-      } finally {
-        await fromCallback<void>((done) => file.close(done))
-      }
-    }
     try {
-      await write()
+      await writeSyncedFile(disk, `${path}.tmp`, async (file) => {
+        await this.#visit(source, runs, (batch) => file.appendBlocking([batch]))
+      })
       // The indexes have positions of the old file. A log that lacks them rebuilds them.
       if (name.endsWith('.log')) for (const kind of ['index', 'timeindex']) await this.#remove(path.slice(0, -3) + kind)
       await fromCallback<void>((done) => disk.rename(`${path}.tmp`, path, done))

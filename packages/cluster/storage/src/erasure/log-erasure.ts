@@ -1,5 +1,4 @@
 import { type File, fromCallback, IoError } from '@millrace/base'
-import type { Step } from '../disk/flow.ts'
 import { BatchCheck } from '@millrace/records'
 import { CompactedFile } from '../compaction/compacted-file.ts'
 import { abortSwap, swapIn } from '../compaction/swap.ts'
@@ -11,7 +10,7 @@ import { visitBatches } from '../segment/record-reader.ts'
 import { Segment } from '../segment/segment.ts'
 import type { Eraser } from './eraser.ts'
 import { ErasingVisitor } from './erasing-visitor.ts'
-import { watchedStep } from './watched-step.ts'
+import { writeSyncedFile } from './synced-file.ts'
 
 /**
  * One pass over a log, which replaces each segment that has erased records. The caller must keep compaction and repairs
@@ -35,8 +34,8 @@ export class LogErasure {
     const log = this.#log
     try {
       this.#check()
-      if (log.hasUnsyncedTruncation) await this.#wait((done) => log.sync.flush(done))
-      await this.#wait((done) => log.reader.checkEnd(done))
+      if (log.hasUnsyncedTruncation) await fromCallback<void>((done) => log.sync.flush(done))
+      await fromCallback<void>((done) => log.reader.checkEnd(done))
       for (const segment of log.segments.slice()) {
         const isLast = await this.#eraseSegment(segment).catch((error: unknown) => {
           // Retention has deleted the segment. Its file is a leftover now.
@@ -48,7 +47,7 @@ export class LogErasure {
         if (isLast) break
       }
       // A power loss must not bring back records that a truncation has removed.
-      await this.#wait((done) => log.sync.flush(done))
+      await fromCallback<void>((done) => log.sync.flush(done))
       this.#check()
     } catch (error) {
       if (error instanceof CorruptLogError && !log.closed) log.reportCorruption(error)
@@ -72,11 +71,11 @@ export class LogErasure {
     this.#check(segment)
     if (log.hasUnsyncedTruncation) throw new IoError('EAGAIN', log.dir, 'the log is being truncated')
     if (segment === log.active) log.rollEmpty(world.clock.wallMs())
-    await this.#wait((done) => log.sync.flush(done))
+    await fromCallback<void>((done) => log.sync.flush(done))
     this.#check(segment)
     if (journal === null || !log.offsets.mayReplayBelow(log.writtenEndOf(segment))) return
     const { recoveryPoint } = log
-    await this.#wait((done) => journal.releaseRecords(log, done))
+    await fromCallback<void>((done) => journal.releaseRecords(log, done))
     this.#check(segment)
     log.offsets.markReleased(recoveryPoint)
   }
@@ -85,29 +84,13 @@ export class LogErasure {
     const log = this.#log
     const { disks, space, remover } = log.deps
     if (!space.hasSpaceFor(segment.size))
-      await this.#wait((done) => remover.afterDueRemovals(() => space.refresh(() => done(null))))
+      await fromCallback<void>((done) => remover.afterDueRemovals(() => space.refresh(() => done(null))))
     this.#check(segment)
     const fresh = Segment.empty(log.dir, segment.baseOffset, segment.modifiedMs)
-    const file = await fromCallback<File>((done) =>
-      disks.compaction.open(fresh.logPath + CLEANED_SUFFIX, 'create', done),
-    )
-    const output = new CompactedFile(fresh, log.config.indexIntervalBytes, (bytes) => {
-      if (!space.hasSpaceFor(bytes.length))
-        throw new IoError('ENOSPC', log.dir, 'the disk has no room for a copy of the segment')
-      file.appendBlocking([bytes])
-      space.wrote(bytes.length)
-    })
-    const write = async (): Promise<void> => {
-      try {
-        await this.#visit(segment, (batch) => output.retain(batch, true))
-        output.finish()
-        await fromCallback<void>((done) => file.sync(done))
-      } finally {
-        await fromCallback<void>((done) => file.close(done))
-      }
-    }
     try {
-      await write()
+      await writeSyncedFile(disks.compaction, fresh.logPath + CLEANED_SUFFIX, (file) =>
+        this.#copy(segment, fresh, file),
+      )
       this.#check(segment)
     } catch (error) {
       // The directory of a closed log may belong to another log by now.
@@ -118,6 +101,18 @@ export class LogErasure {
     const swap = { log, sources: [segment], fresh, purgedEnd: 0, alive }
     if (!(await fromCallback<boolean>((done) => swapIn(swap, done))))
       throw new IoError('EAGAIN', log.dir, 'the log has changed')
+  }
+
+  async #copy(segment: Segment, fresh: Segment, file: File): Promise<void> {
+    const { deps, config, dir } = this.#log
+    const output = new CompactedFile(fresh, config.indexIntervalBytes, (bytes) => {
+      if (!deps.space.hasSpaceFor(bytes.length))
+        throw new IoError('ENOSPC', dir, 'the disk has no room for a copy of the segment')
+      file.appendBlocking([bytes])
+      deps.space.wrote(bytes.length)
+    })
+    await this.#visit(segment, (batch) => output.retain(batch, true))
+    output.finish()
   }
 
   async #visit(segment: Segment, write?: (batch: Uint8Array) => void): Promise<ErasingVisitor> {
@@ -141,10 +136,6 @@ export class LogErasure {
     // The file of an empty segment may not exist yet.
     if (size > 0) await fromCallback<void>((done) => visitBatches(request, done)).finally(() => this.#check(segment))
     return visitor
-  }
-
-  #wait(step: Step): Promise<void> {
-    return watchedStep(this.#log.deps.world.timers, step, () => this.#check())
   }
 
   #check(segment?: Segment): void {

@@ -218,12 +218,11 @@ export class Journal {
    * entry that repeats the log's start offset.
    */
   releaseRecords(log: JournaledLog, done: Done<void>): void {
-    const steps = [
-      (ended: Done<void>) => this.checkpoint(ended),
-      (ended: Done<void>) =>
-        this.ended ? ended(this.endedError()) : this.addChange(log, { op: 'trim', from: log.logStart }, ended),
-    ]
-    inOrder(steps, done)
+    const record: Step = (ended) => {
+      this.addChange(log, { op: 'trim', from: log.logStart })
+      this.flush(ended)
+    }
+    inOrder([(ended) => this.checkpoint(ended), record], done)
   }
 
   /** Forces a journal write with an entry that changes nothing. */
@@ -260,7 +259,11 @@ export class Journal {
     const { space, path } = this.options
     if (space.full) return done(new IoError('ENOSPC', path, 'the disk has no room for a new journal file'))
     this.files.retire()
-    const noOp: Step = (ended) => (this.ended ? ended(this.endedError()) : this.addNoOp(ended))
+    // Unlike the callback of an entry, a flush fails in a shortage, so that a shutdown need not wait for its end.
+    const noOp: Step = (ended) => {
+      this.push({ ...NO_OP, ...NO_PAYLOAD, done: null })
+      this.flush(ended)
+    }
     inOrder([noOp, (ended) => this.checkpoints.next(ended), noOp], done)
   }
 
@@ -295,6 +298,8 @@ export class Journal {
   }
 
   private push(entry: PendingEntry): void {
+    const { done } = entry
+    if (this.ended && done !== null) this.options.world.timers.after(0, () => done(this.endedError()))
     if (this.ended) return
     this.queue.add(entry)
     if (entry.log !== null) this.ageTimer ??= this.options.world.timers.after(MAX_COPY_AGE_US, this.eraseAged)

@@ -54,7 +54,7 @@ export abstract class LogState implements JournaledLog, LogInspection {
   readonly findings = new Findings()
   readonly journalKey: Uint8Array
   /** The methods that sync this log. The directory's sync scheduler and journal call them. */
-  abstract readonly sync: SyncTarget & JournaledLog['sync']
+  abstract readonly sync: SyncTarget & JournaledLog['sync'] & { close(): void }
   #config: LogConfig
   #events: LogEvents = { durable: () => undefined, failed: () => undefined }
   #phase: 'open' | 'stopped' | 'closed' = 'open'
@@ -289,7 +289,7 @@ export abstract class LogState implements JournaledLog, LogInspection {
     this.store.discardBuffered()
     this.#phase = 'closed'
     this.tail.clear()
-    this.deps.scheduler.forget(this.sync)
+    this.sync.close()
     this.store.close()
   }
 

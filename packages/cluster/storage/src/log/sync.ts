@@ -1,4 +1,4 @@
-import type { Disk, Done, File } from '@millrace/base'
+import { type Disk, type Done, type File, IoError } from '@millrace/base'
 import { tryIo, eachLimited, inOrder, type Step } from '../disk/flow.ts'
 import type { SyncTarget, SyncWork } from '../disk/sync-scheduler.ts'
 import type { IndexFile } from '../segment/index-file.ts'
@@ -26,7 +26,8 @@ export class LogSync implements SyncTarget {
    * The rounds that are running or have failed. A failed round stays listed, because the state on disk remains unknown.
    */
   private pendingRounds: readonly PendingRound[] = []
-  private waiting: Done<void>[] = []
+  /** The `flush` calls that have no result yet, the oldest first. */
+  private readonly waiting = new Set<{ readonly done: Done<void> }>()
 
   constructor(log: LogState) {
     this.log = log
@@ -106,10 +107,25 @@ export class LogSync implements SyncTarget {
     return deps.journal === null && (truncation.isUnfinished || store.hasHole)
   }
 
-  /** Syncs everything that was written before this call. `done` is never called synchronously. */
+  /**
+   * Syncs everything that was written before this call. `done` is never called synchronously, and receives an error if
+   * the log closes or its directory fails.
+   */
   flush(done: Done<void>): void {
-    this.waiting.push(done)
-    this.log.deps.scheduler.syncSoon(this)
+    this.waiting.add({ done })
+    if (this.log.closed) this.close()
+    else this.log.deps.scheduler.syncSoon(this)
+  }
+
+  /** Call this when the log is closed. */
+  close(): void {
+    this.log.deps.scheduler.forget(this)
+    if (this.waiting.size > 0) this.abandon(new IoError('ECLOSED', this.log.dir, 'the log is closed'))
+  }
+
+  abandon(error: IoError): void {
+    for (const { done } of this.waiting) this.log.deps.world.timers.after(0, () => done(error))
+    this.waiting.clear()
   }
 
   beginSync(): SyncWork {
@@ -119,8 +135,7 @@ export class LogSync implements SyncTarget {
     // meanwhile: the journal keeps them until a checkpoint succeeds, which requires this write.
     if (!log.closed) tryIo(() => log.store.writeBuffered())
     const endOffset = log.writtenEnd
-    const waiting = this.waiting
-    this.waiting = []
+    const served = [...this.waiting]
     this.checkpointTooHigh = false
     this.appends.onSyncStart()
     const work = this.beginRound(
@@ -133,14 +148,10 @@ export class LogSync implements SyncTarget {
       },
     )
     return {
-      run: (done) =>
-        work.run((error) => {
-          done(error)
-          if (error !== null) for (const waiter of waiting) waiter(error)
-        }),
+      ...work,
       finished: () => {
         work.finished()
-        for (const waiter of waiting) waiter(null)
+        for (const waiter of served) if (this.waiting.delete(waiter)) waiter.done(null)
       },
     }
   }

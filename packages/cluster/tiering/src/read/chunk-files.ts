@@ -1,9 +1,10 @@
-import { type DirEntry, type Done, type File, type IoError, LIMITS, type Volume, type World } from '@millrace/base'
+import { type DirEntry, type Done, type File, IoError, LIMITS, type Volume, type World } from '@millrace/base'
 import { call, runTask, type Task, TaskQueue } from './tasks.ts'
 
 /** How long the disk cache is disabled after a disk error. */
 const PAUSE_US = 10_000_000
 const READ_TIMEOUT_US = 5_000_000
+const REMOVAL_TIMEOUT_US = 5_000_000
 /** The limit on concurrent reads. On a hung disk each read blocks a thread, and the logs need threads too. */
 const PARALLEL_READS = 2
 /**
@@ -41,12 +42,12 @@ export class ChunkFiles {
   /** The total size of the files. Discarded files do not count, because they are removed before the next write. */
   bytes = 0
   capacityBytes = 0
-  /** How often the discarded files have been removed. */
-  cleanups = 0
   private readonly world: World
   private readonly events: ChunkFileEvents
   private readonly reads: TaskQueue
   private readonly discarded = new Set<ChunkFile>()
+  /** The calls of `removeDiscarded` that wait for their cleanup to begin. */
+  private readonly removals = new Set<Done<void>>()
   private options: DiskCacheOptions | null = null
   private isEmptied = false
   private isBusy = false
@@ -69,6 +70,7 @@ export class ChunkFiles {
 
   start(options: DiskCacheOptions): void {
     this.options = options
+    this.beginRemovals()
     this.maintain()
   }
 
@@ -80,6 +82,29 @@ export class ChunkFiles {
   /** Removes the discarded files, and adapts the capacity to the free space. */
   maintain(): void {
     if (this.isWritable) this.change(this.cleanUp(this.options as DiskCacheOptions), () => {})
+  }
+
+  /** Awaits the running write, whose file may be discarded too, and then a cleanup. Fails if the disk hangs. */
+  removeDiscarded(done: Done<void>): void {
+    const timer = this.world.timers.after(REMOVAL_TIMEOUT_US, () =>
+      finish(new IoError('EAGAIN', 'remote.log.cache.dir', 'the cache cannot remove its files')),
+    )
+    let isWaiting = true
+    const finish: Done<void> = (error) => {
+      timer.cancel()
+      this.removals.delete(finish)
+      if (isWaiting) done(error)
+      isWaiting = false
+    }
+    this.removals.add(finish)
+    this.beginRemovals()
+  }
+
+  private beginRemovals(): void {
+    if (this.options === null || this.isBusy || this.removals.size === 0) return
+    const served = [...this.removals]
+    this.removals.clear()
+    this.change(this.cleanUp(this.options), (_, error) => served.forEach((done) => done(error)))
   }
 
   /** Writes a chunk to a new file. Call it only while `isWritable`. The result is null if the disk is full or fails. */
@@ -115,13 +140,14 @@ export class ChunkFiles {
     this.events.changed()
   }
 
-  private change<T>(task: Task<T | null>, done: (value: T | null) => void): void {
+  private change<T>(task: Task<T | null>, done: (value: T | null, error: IoError | null) => void): void {
     this.isBusy = true
     runTask(task, (error, value) => {
       this.isBusy = false
       if (this.options === null) return
       if (error !== null) this.fail(error)
-      done(error === null ? value : null)
+      done(error === null ? value : null, error)
+      this.beginRemovals()
       this.events.changed()
     })
   }
@@ -140,7 +166,6 @@ export class ChunkFiles {
       yield* call((done) => disk.remove(file.path, (error) => done(error?.code === 'ENOENT' ? null : error)))
       this.discarded.delete(file)
     }
-    this.cleanups++
     const { freeBytes, totalBytes } = yield* call<Volume>((done) => disk.volume(directory, done))
     const spareBytes = freeBytes - reserveBytes() - Math.min(Math.floor(totalBytes / 10), HEADROOM_BYTES)
     if (this.world.clock.monotonicUs() >= this.pausedUntilUs)

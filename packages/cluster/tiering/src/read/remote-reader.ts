@@ -25,8 +25,6 @@ import type { ReadCounters, ReadStatus, RemoteLog, RemoteRead, RemoteSlice } fro
 const SEARCH_TIMEOUT_US = 10_000_000
 /** The shorter timeout for searches whose callers can do without the result. */
 const OPTIONAL_TIMEOUT_US = 2_000_000
-const DROP_POLL_US = 20_000
-const DROP_POLLS = 250
 const UNAVAILABLE =
   'cannot read from remote storage: consumers of these records wait; check the bucket and its credentials'
 const DAMAGED =
@@ -112,16 +110,9 @@ export class RemoteReader {
   }
 
   /** Resolves when the disk has no chunk of a log that is over. Rejects with an `IoError` if the disk fails. */
-  async dropOutdated(): Promise<void> {
-    const { cache, files, world } = this
-    cache.sweep()
-    // The first cleanup may have begun already, and may be followed by the write of such a chunk.
-    const target = files.cleanups + 2
-    for (let polls = 0; files.cleanups < target; polls++) {
-      if (polls === DROP_POLLS) throw new IoError('EAGAIN', 'remote.log.cache.dir', 'the cache cannot remove its files')
-      files.maintain()
-      await fromCallback<void>((done) => world.timers.after(DROP_POLL_US, () => done(null)))
-    }
+  dropOutdated(): Promise<void> {
+    this.cache.sweep()
+    return fromCallback((done) => this.files.removeDiscarded(done))
   }
 
   stop(): void {

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises'
 import { IoError, overrideLimits } from '@millrace/base'
 import { NO_TIER_HEAD } from '@millrace/metadata'
 import { FAULTLESS_BUCKET } from '@millrace/sim-world'
@@ -234,6 +235,17 @@ describe('a bad object', () => {
 })
 
 describe('the disk cache', () => {
+  it('has no file of an outdated log once they are dropped, even if one was being written', async () => {
+    rig.diskCallUs = 50_000
+    rig.useDisk(1e6)
+    consume(rig, log)
+    rig.until(() => rig.reader.status().cacheBytes > 0)
+    log.hasEnded = true
+    const dropped = rig.reader.dropOutdated().then(() => true)
+    while (!(await Promise.race([dropped, setImmediate(false)]))) rig.time.step()
+    expect(rig.files()).toEqual([])
+  })
+
   it('removes its own files at the start, and no others', () => {
     rig.wait<void>((done) => rig.disk.mkdir(CACHE, done))
     for (const name of ['millrace-1-5.chunk', 'millrace-11-5.chunk', 'notes'])
