@@ -129,7 +129,7 @@ class BrokerNode implements Broker, BrokerInspection {
       tiering && new Backups(world, { config, clock, membership, slots, requests, tiering, erasures, updates }))
     const remote = tiering?.reads ?? null
     const released = (topicId: Uuid): void => this.replicaSet.resumeTopic(topicId)
-    const diskErasure = new DiskErasure(world, { known: erasures, directories, cache: remote, released })
+    const diskErasure = new DiskErasure(world, { image, known: erasures, directories, cache: remote, released })
     this.erasures = new Erasures(env, {
       known: erasures,
       disks: diskErasure,

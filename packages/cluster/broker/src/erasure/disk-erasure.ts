@@ -1,4 +1,5 @@
 import { exponentialBackoff, fromCallback, getOrInsert, IoError, sum, type Uuid, type World } from '@millrace/base'
+import type { ClusterImage } from '@millrace/metadata'
 import { type ErasedTopic, Eraser, type PartitionLog, REMOTE_CACHE } from '@millrace/storage'
 import type { LogDirectories } from '../directories/log-directories.ts'
 import type { FoundLog, LogDirectory } from '../directories/log-directory.ts'
@@ -8,6 +9,7 @@ const RETRY_US = { first: 200_000, max: 10_000_000 }
 const OFFLINE = 'the log directory is offline; bring it back, or wipe it and remove it from log.dirs'
 
 export interface DiskErasureDeps {
+  readonly image: ClusterImage
   readonly known: KnownErasures
   readonly directories: LogDirectories
   /** The cache of tiered segments, or null without a bucket. */
@@ -122,7 +124,8 @@ export class DiskErasure {
       if (pending[0] === undefined) return []
       const progress = getOrInsert(this.#progress, id, () => ({ checkedBytes: 0, totalBytes: 0, problem: null }))
       const ids = pending.map((erasure) => erasure.id)
-      return [{ id, name: pending[0].topic, ids, eraser: new Eraser(pending), progress }]
+      const exists = (topicId: Uuid): boolean => this.#deps.image.topics.has(topicId)
+      return [{ id, name: pending[0].topic, ids, eraser: new Eraser(pending), exists, progress }]
     })
   }
 

@@ -1,6 +1,6 @@
 // Kafka's file names. Offsets have twenty digits, so that names sort by offset.
 const OFFSET_DIGITS = 20
-const MAX_NAME_BYTES = 255
+export const MAX_NAME_BYTES = 255
 
 export type SegmentFileKind = 'log' | 'index' | 'timeindex'
 

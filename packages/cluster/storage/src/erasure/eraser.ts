@@ -80,6 +80,11 @@ export class Eraser {
     this.#rules = rules
   }
 
+  /** Returns an eraser of the same keys that covers all records, which are passed as those of partition 0. */
+  withoutEnds(): Eraser {
+    return new Eraser(this.#rules.map((rule) => ({ ...rule, ends: [{ epoch: Infinity, endOffset: 0 }] })))
+  }
+
   /** The last of the rules' ends in a partition. */
   endOf(partition: number): ErasureEnd {
     const later = (end: ErasureEnd, { ends }: ErasureRule): ErasureEnd => {

@@ -1,14 +1,14 @@
 // The files of a topic that have records but are not segments of a log. Those that wait for their removal must be gone.
 // Those that were set aside for an operator are rewritten, because they may have the last copy of other records.
-import { type DirEntry, fromCallback, IoError, readSmallFile, type Uuid } from '@millrace/base'
+import { type DirEntry, fromCallback, IoError } from '@millrace/base'
 import { BatchCheck, MAX_INFLATED_BYTES } from '@millrace/records'
-import { parsePartitionMetadata } from '../directory/checkpoint-text.ts'
 import { type BatchRun, findRuns } from '../directory/segment-salvage.ts'
-import { DELETED_SUFFIX, FUTURE_REPLICAS, isDeletedDir, PARTITION_METADATA, STRAY } from '../disk/file-names.ts'
+import { DELETED_SUFFIX, FUTURE_REPLICAS, isDeletedDir, isKnownEntry, STRAY } from '../disk/file-names.ts'
 import type { Throttler } from '../disk/throttler.ts'
 import type { LogDeps } from '../log/log-deps.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import { visitBatches } from '../segment/record-reader.ts'
+import { findOwner, partitionIn, readTopicId } from './directory-owner.ts'
 import { type ErasedFile, ErasingVisitor } from './erasing-visitor.ts'
 import { writeSyncedFile } from './synced-file.ts'
 import type { ErasedTopic } from './types.ts'
@@ -16,8 +16,6 @@ import type { ErasedTopic } from './types.ts'
 const RECORD_FILE = /^\d{20}(\.\d+)?\.(log|journal)\b/
 const SET_ASIDE = /\.(damaged|journal)\b/
 const OFFSET_DIGITS = 20
-/** Directory names have at least this much of their topic's name. */
-const KEPT_NAME_LENGTH = 200
 const POLL_US = 100_000
 const MAX_POLLS = 100
 
@@ -38,32 +36,57 @@ export class Leftovers {
     this.#throttler = throttler
   }
 
-  /** Searches in the order in which directories are renamed, so that none can escape. */
+  /** Searches in the order in which directories are copied and renamed, so that none can escape. */
   async erase(isErased: (log: SegmentedLog) => boolean): Promise<void> {
-    const { path, dirs } = this.#deps
-    for (const { name } of await this.#listIfExists(`${path}/${FUTURE_REPLICAS}`)) {
+    const { path, dirs, world } = this.#deps
+    const { id } = this.#topic
+    for (const name of await this.#directories(`${path}/${FUTURE_REPLICAS}`)) {
       const dir = `${path}/${FUTURE_REPLICAS}/${name}`
-      const files = await this.#listIfExists(dir)
-      if (files.some(isRecordFile) && ((await this.#topicIdOf(dir)) ?? this.#topic.id) === this.#topic.id)
+      if ((await this.#recordFiles(dir)).length > 0 && ((await readTopicId(world.disk, dir)) ?? id) === id)
         throw new IoError('EAGAIN', dir, 'a replica is moving to this disk')
     }
-    const logs = new Map(Array.from(dirs.logs(), (log) => [log.dir, log]))
-    for (const name of await this.#candidates(path)) {
-      const dir = `${path}/${name}`
-      const log = logs.get(dir)
-      if (log !== undefined && log.topicId !== this.#topic.id) continue
-      if (log !== undefined && isErased(log)) await this.#eraseBeside(log)
-      else if (!(await this.#isOfTopic(dir, name))) continue
-      else if (isDeletedDir(name)) await this.#awaitRemoval(dir, async () => this.#listIfExists(dir))
-      else throw new IoError('EAGAIN', dir, 'no erased log owns this directory; if that lasts, move it to stray/')
-    }
-    for (const name of await this.#candidates(`${path}/${STRAY}`)) {
-      const dir = `${path}/${STRAY}/${name}`
-      if (!(await this.#isOfTopic(dir, name))) continue
-      const partition = Number.parseInt(name.slice(this.#topic.name.length + 1), 10)
-      for (const file of (await this.#list(dir)).filter(isRecordFile)) await this.#eraseFile(dir, file, partition)
-      await this.#sync(dir)
-    }
+    const logs = [...dirs.logs()]
+    const erased = logs.filter((log) => log.topicId === id && isErased(log))
+    for (const log of erased) await this.#eraseBeside(log)
+    const isOther = ({ topic, topicId }: SegmentedLog): boolean =>
+      topicId !== id && (topic !== this.#topic.name || this.#topic.exists(topicId))
+    const skipped = new Set([...erased, ...logs.filter(isOther)].map(({ dir }) => dir))
+    for (const name of await this.#directories(path))
+      if (!isKnownEntry(name) && !skipped.has(`${path}/${name}`)) await this.#checkUnused(name)
+    for (const name of await this.#directories(`${path}/${STRAY}`)) await this.#eraseStray(name)
+  }
+
+  async #checkUnused(name: string): Promise<void> {
+    const dir = `${this.#deps.path}/${name}`
+    if ((await findOwner(this.#deps.world.disk, dir, this.#topic)) === 'other') return
+    if (isDeletedDir(name)) return this.#awaitRemoval(dir, () => this.#listIfExists(dir))
+    if ((await this.#recordFiles(dir)).length > 0)
+      throw new IoError(
+        'EAGAIN',
+        dir,
+        'no erased log owns this directory; if that lasts, delete it or move it to stray/',
+      )
+  }
+
+  async #eraseStray(name: string): Promise<void> {
+    const dir = `${this.#deps.path}/${STRAY}/${name}`
+    const owner = await findOwner(this.#deps.world.disk, dir, this.#topic)
+    const files = owner === 'other' ? [] : await this.#recordFiles(dir)
+    if (files.length === 0) return
+    const { eraser, name: topic } = this.#topic
+    // The offsets of another topic say nothing about which of its records precede the erasure.
+    const source =
+      owner === 'topic'
+        ? { eraser, partition: partitionIn(name, topic) }
+        : { eraser: eraser.withoutEnds(), partition: 0 }
+    if (owner === 'unknown' || Number.isNaN(source.partition))
+      throw new IoError(
+        'EOTHER',
+        dir,
+        `this may be a partition of topic ${topic}; delete it, or name it ${topic}-PARTITION`,
+      )
+    for (const file of files) await this.#eraseFile(dir, file, source)
+    await this.#sync(dir)
   }
 
   async #eraseBeside(log: SegmentedLog): Promise<void> {
@@ -76,7 +99,8 @@ export class Leftovers {
       return entries.filter((entry) => isRecordFile(entry) && !used.has(`${dir}/${entry.name}`))
     }
     const found = await unused()
-    for (const file of found.filter(isSetAside)) await this.#eraseFile(dir, file, partition)
+    for (const file of found.filter(isSetAside))
+      await this.#eraseFile(dir, file, { eraser: this.#topic.eraser, partition })
     // A segment is renamed on its way out, so it is known by its offset. Those that leave later are clean.
     const offsets = new Set(found.map(({ name }) => name.slice(0, OFFSET_DIGITS)))
     const isLeaving = (entry: DirEntry): boolean =>
@@ -102,15 +126,14 @@ export class Leftovers {
   }
 
   /** Rewrites a file that was set aside. Its damaged bytes go too, because they may be erased records. */
-  async #eraseFile(dir: string, { name, size }: DirEntry, partition: number): Promise<void> {
+  async #eraseFile(dir: string, { name, size }: DirEntry, erased: Omit<ErasedFile, 'path'>): Promise<void> {
     const { disks, space } = this.#deps
     const disk = disks.compaction
     const path = `${dir}/${name}`
-    if (Number.isNaN(partition)) throw new IoError('EOTHER', dir, 'its partition is unknown: delete the directory')
     const unbounded = { below: Infinity, expectedEnd: Infinity, epoch: -1, knownEpoch: Infinity, sawBatch: () => {} }
     const request = { path, size, baseOffset: Number(name.slice(0, OFFSET_DIGITS)), ...unbounded }
     const runs = await fromCallback<readonly BatchRun[]>((done) => findRuns(disk, request, done))
-    const source = { eraser: this.#topic.eraser, partition, path }
+    const source = { ...erased, path }
     const isIntact = runs.reduce((bytes, { from, to }) => bytes + to - from, 0) === size
     if (isIntact && !(await this.#visit(source, runs))) return
     if (!space.hasSpaceFor(size)) throw new IoError('ENOSPC', path, 'the disk has no room for a copy of the file')
@@ -140,24 +163,12 @@ export class Leftovers {
     return visitor.hasErased
   }
 
-  async #candidates(parent: string): Promise<readonly string[]> {
-    const start = `${this.#topic.name}-`.slice(0, KEPT_NAME_LENGTH)
-    const entries = await this.#listIfExists(parent)
-    return entries.filter(({ name, kind }) => kind !== 'file' && name.startsWith(start)).map(({ name }) => name)
+  async #directories(parent: string): Promise<readonly string[]> {
+    return (await this.#listIfExists(parent)).flatMap(({ name, kind }) => (kind === 'file' ? [] : name))
   }
 
-  /** A directory without a readable topic ID is judged by its name. */
-  async #isOfTopic(dir: string, name: string): Promise<boolean> {
-    const topic = this.#topic
-    const id = await this.#topicIdOf(dir)
-    if (id !== null) return id === topic.id
-    return topic.name.length >= KEPT_NAME_LENGTH || /^-\d+([.+]|$)/.test(name.slice(topic.name.length))
-  }
-
-  async #topicIdOf(dir: string): Promise<Uuid | null> {
-    const path = `${dir}/${PARTITION_METADATA}`
-    const bytes = await fromCallback<Uint8Array | null>((done) => readSmallFile(this.#deps.world.disk, path, done))
-    return bytes && parsePartitionMetadata(bytes)
+  async #recordFiles(dir: string): Promise<readonly DirEntry[]> {
+    return (await this.#listIfExists(dir)).filter(isRecordFile)
   }
 
   #list(dir: string): Promise<readonly DirEntry[]> {

@@ -7,6 +7,8 @@ export interface ErasedTopic {
   readonly id: Uuid
   readonly name: string
   readonly eraser: Eraser
+  /** Whether the cluster has a topic with this ID. */
+  exists(topicId: Uuid): boolean
 }
 
 /**
