@@ -257,6 +257,10 @@ export interface SimStorage {
    * `original` there. Returns false if `path` already exists, or if `original` is missing.
    */
   addForeign(path: string, original?: string): boolean
+  /** Simulates an operator who deletes a directory with foreign files. Returns false if there is none at `path`. */
+  removeForeign(path: string): boolean
+  /** The paths of the files that `addForeign` has created. */
+  readonly foreignFiles: readonly string[]
   /**
    * Describes the changes that nodes made to the files created by `addForeign`. Reading or moving such a file does not
    * count as a change.

@@ -153,6 +153,20 @@ class MachineStorage implements SimStorage {
     return true
   }
 
+  removeForeign(path: string): boolean {
+    const { names, schedule } = this.machine
+    const entry = names.find(path)
+    if (entry === undefined || !filesWithin(entry).some(({ isForeign }) => isForeign)) return false
+    schedule.note(`removed ${path}`)
+    names.drop(names.resolve(path))
+    this.machine.freeUnlinked(filesWithin(entry))
+    return true
+  }
+
+  get foreignFiles(): readonly string[] {
+    return this.machine.names.allFiles().flatMap(({ path, content }) => (content.isForeign ? path : []))
+  }
+
   get files(): readonly string[] {
     const own = this.machine.names.allFiles().filter(({ content }) => content.size > 0 && !content.isForeign)
     return own.map(({ path }) => path).sort()

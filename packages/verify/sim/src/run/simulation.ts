@@ -202,7 +202,7 @@ export class Simulation implements NodeWatcher {
     await this.recoveryPhase.converge(lost)
     for (const id of lost) this.cluster.bringBack(id)
     if (lost.length > 0) await this.recoveryPhase.converge([])
-    await this.scenarioRun?.finish?.()
+    await this.scenarioRun?.afterRecovery?.()
     const limitUs = this.plan.workloadLimitUs ?? clientsEndUs(this.plan)
     await this.driver.until('clients-come-to-an-end', (done) => this.workload.quiesce(done), limitUs)
     await this.recoveryPhase.replaceDisks()

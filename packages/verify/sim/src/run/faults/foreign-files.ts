@@ -1,6 +1,7 @@
 import { Draw } from '@millrace/base'
 import { Violation } from '@millrace/history-checker'
 import { SeededRandom } from '@millrace/runtime'
+import { ERASED_TOPIC } from '../../workload/erasures/plan.ts'
 import type { Plan, ForeignFile } from '../plan/plan.ts'
 import type { Machine, SimNode } from '../cluster/sim-node.ts'
 import type { Trace } from '../trace.ts'
@@ -16,6 +17,8 @@ const FILES = [
   'reports-2026/00000000000000000000.log',
   'to-delete/notes.txt',
 ]
+/** An erasure replaces the segments of its topic in `stray/`, and removes their indexes. */
+const ERASED_STRAY = new RegExp(`^has deleted .*/stray/${ERASED_TOPIC}-[^/]+/\\d{20}\\.`)
 
 /** Makes other programs put files into the plan's log directories. */
 export function withForeignFiles(plan: Plan): Plan {
@@ -46,7 +49,7 @@ export function addForeignFile(
 /** Checks that no node has changed or deleted another program's file. Moving it is allowed. */
 export function checkForeignFiles(nodes: readonly SimNode[]): void {
   for (const { machine } of nodes) {
-    const [harm] = machine.storage.foreignChanges
+    const harm = machine.storage.foreignChanges.find((change) => !ERASED_STRAY.test(change))
     if (harm !== undefined)
       throw new Violation('foreign-file', `${machine.host} ${harm}, which another program has written`)
   }

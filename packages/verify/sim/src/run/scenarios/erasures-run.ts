@@ -1,8 +1,8 @@
-import { Draw, type World } from '@millrace/base'
+import { baseName, Draw, type World } from '@millrace/base'
 import { Violation } from '@millrace/history-checker'
-import { erasuresIn } from '@millrace/metadata'
+import { erasureProgress, erasuresIn } from '@millrace/metadata'
 import { type Incarnation, SimBucket, SimClock } from '@millrace/sim-world'
-import type { ErasuresPlan } from '../../workload/erasures/plan.ts'
+import { ERASED_TOPIC, type ErasuresPlan } from '../../workload/erasures/plan.ts'
 import { ErasingPrograms } from '../../workload/erasures/programs.ts'
 import { Machines } from '../../workload/machines.ts'
 import type { ClientProcess } from '../../workload/programs/client-process.ts'
@@ -13,9 +13,13 @@ import type { Plan } from '../plan/plan.ts'
 import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
 
 const POLL_US = 20_000
+const OPERATOR_US = 500_000
+const MAX_SKEW_MS = 30_000
 const CHUNK_BYTES = 65_536
 /** Chunks overlap, so that one of them has the whole value. */
 const OVERLAP_BYTES = 16
+const POINT_TIME = /-(\d+)-[0-9a-f]+\.point$/
+const BLOCKING_COPY = /^an erasure waits .*(?:no erased log owns|this may be a partition).*\) (\/[^"]+)"/
 
 /**
  * Erases keys while the plan's faults hit the cluster. All disks are searched at each receipt, and a node's disks again
@@ -23,7 +27,7 @@ const OVERLAP_BYTES = 16
  */
 export class ErasuresRun implements ScenarioRun {
   readonly hasOperator = true
-  readonly paths = { 'erasure finished during faults': 0 }
+  readonly paths = { 'erasure finished during faults': 0, "erasure waited for an operator's copy": 0 }
   readonly #plan: Plan
   readonly #deps: ScenarioDeps
   readonly #bucket: SimBucket
@@ -59,17 +63,34 @@ export class ErasuresRun implements ScenarioRun {
     return { ...world, openObjectStore: () => this.#bucket.store(incarnation) }
   }
 
+  /** Does what the message says about a copy of a partition that holds back the receipt. */
+  line({ id, machine: { storage } }: SimNode, text: string): void {
+    const path = BLOCKING_COPY.exec(text)?.[1]
+    if (path === undefined) return
+    const { driver, trace } = this.#deps
+    const name = baseName(path)
+    driver.after(OPERATOR_US, () => {
+      if (!storage.foreignFiles.some((file) => file.startsWith(`${path}/`))) return
+      const isMovable = name.startsWith(ERASED_TOPIC) && !path.includes('/stray/')
+      const isMoved = isMovable && storage.addForeign(path.replace(name, `stray/${name}`), path)
+      storage.removeForeign(path)
+      trace.add('operator', `${isMoved ? 'moves to stray/' : 'deletes'} ${path} on ${hostOf(id)}`)
+      this.paths["erasure waited for an operator's copy"]++
+    })
+  }
+
   async run(): Promise<void> {
     this.#programs.isCalm = true
   }
 
   /** A broker that stays down holds back every receipt. */
-  async finish(): Promise<void> {
+  async afterRecovery(): Promise<void> {
     const { driver, cluster, invariants } = this.#deps
     const { ledger } = this.#programs
     await this.#complete('clients-come-to-an-end', () => this.#working)
     await driver.waitUntil('erasures-finish', () => {
-      const [first] = erasuresIn(invariants.image, 'logs', 'tiers', 'backup', 'done')
+      const unfinished = erasuresIn(invariants.image, 'logs', 'tiers', 'backup')
+      const [first] = [...unfinished, ...(this.#isExpiryDelayed ? [] : erasuresIn(invariants.image, 'done'))]
       return first
         ? `erasure ${first[0]}: ${JSON.stringify(invariants.image.table('erasureProgress').get(first[0]))}`
         : null
@@ -82,11 +103,22 @@ export class ErasuresRun implements ScenarioRun {
     if (isLossless) await this.#complete('replicas-are-equal', () => this.#programs.compareReplicas())
     for (const node of cluster.nodes) this.#check(node)
     await driver.waitUntil('erased-is-gone', () => {
-      const object = [...this.#bucket.objects].find(([, bytes]) => ledger.find(bytes) !== undefined)
-      if (object !== undefined) return `the bucket's ${object[0]} has ${ledger.find(object[1])}`
+      const expired = ledger.valuesOf((id) => erasureProgress(invariants.image, id).stage === 'expired')
+      const object = [...this.#bucket.objects].find(([, bytes]) => ledger.find(bytes, expired) !== undefined)
+      if (object !== undefined) return `the bucket's ${object[0]} has ${ledger.find(object[1], expired)}`
       return cluster.nodes.map((node) => this.#search(node)).find((found) => found !== null) ?? null
     })
     driver.after(0, () => this.#process.kill())
+  }
+
+  /** After a jump of a clock, a broker lets nothing expire for an hour, or a restore point is dated in the future. */
+  get #isExpiryDelayed(): boolean {
+    const { cluster, schedule } = this.#deps
+    const latestMs = new SimClock(schedule).wallMs() + MAX_SKEW_MS
+    return (
+      cluster.nodes.some(({ running }) => (running?.broker?.status().clock.uncertaintyMs ?? 0) > MAX_SKEW_MS) ||
+      this.#bucket.objects.keys().some((key) => Number(POINT_TIME.exec(key)?.[1]) > latestMs)
+    )
   }
 
   #watchReceipts(): void {
@@ -106,7 +138,9 @@ export class ErasuresRun implements ScenarioRun {
 
   #search({ id, machine: { storage } }: SimNode): string | null {
     const { ledger } = this.#programs
-    for (const path of ledger.hasReceipts ? storage.files : [])
+    if (!ledger.hasReceipts) return null
+    // A node looks only at the directories in a log directory and in `stray/`. Deeper ones are the operator's backups.
+    for (const path of [...storage.files, ...storage.foreignFiles.filter((file) => !file.includes('/backup/'))])
       for (let at = 0, read = Infinity; read > CHUNK_BYTES; at += CHUNK_BYTES) {
         read = storage.peek(path, at, this.#chunk)
         const value = ledger.find(this.#chunk.subarray(0, read))

@@ -18,7 +18,7 @@ export interface ScenarioRun {
   /** Called when the faults of the plan have ended. */
   run(): Promise<void>
   /** Called when the cluster has recovered, and the nodes that stayed down are back. */
-  finish?(): Promise<void>
+  afterRecovery?(): Promise<void>
   /** Called when a node's process starts. The process uses the returned world. */
   spawned?(node: SimNode, incarnation: Incarnation, world: World): World
   /** Called for each line that a node logs. */

@@ -54,14 +54,18 @@ export class ErasureLedger {
     return this.#gone.size > 0
   }
 
-  /** Returns an erased value that the bytes contain. */
-  find(bytes: Uint8Array): string | undefined {
+  valuesOf(isWanted: (id: string) => boolean): ReadonlySet<string> {
+    return new Set([...this.erasures].flatMap(([id, values]) => (isWanted(id) ? values : [])))
+  }
+
+  /** Returns one of the values that the bytes contain. By default, these are the values with a receipt. */
+  find(bytes: Uint8Array, values: ReadonlySet<string> = this.#gone): string | undefined {
     for (const [letters] of asBuffer(bytes)
       .toString('latin1')
       .matchAll(/[G-Z]{12,}/g))
       for (let at = 0; at + VALUE_LETTERS <= letters.length; at++) {
         const value = letters.slice(at, at + VALUE_LETTERS)
-        if (this.#gone.has(value)) return value
+        if (values.has(value)) return value
       }
     return undefined
   }
