@@ -492,6 +492,10 @@ class SimFile implements File {
     this.node.modifiedMs = this.disk.nowMs()
   }
 
+  setModifiedMs(timeMs: number): void {
+    this.node.modifiedMs = timeMs
+  }
+
   sync(done: Done<void>): void {
     if (this.closed) return this.disk.later(done, () => this.refuse())
     const content = this.node.synced()

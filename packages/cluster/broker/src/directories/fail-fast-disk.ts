@@ -47,6 +47,7 @@ function failFastFile(file: File, directory: LogDirectory | undefined): File {
     },
     appendBlocking: (parts) => file.appendBlocking(parts),
     readBlocking: (at, into) => file.readBlocking(at, into),
+    setModifiedMs: (timeMs) => file.setModifiedMs(timeMs),
     truncateBlocking: (size) => file.truncateBlocking(size),
     writeAt: (at, parts, done) => file.writeAt(at, parts, directory.failOnStall(done)),
     read: (at, into, done) => file.read(at, into, directory.failOnStall(done)),

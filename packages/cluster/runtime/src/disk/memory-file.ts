@@ -70,6 +70,10 @@ export class MemoryFile implements File {
     this.node.modifiedMs = this.space.clock.wallMs()
   }
 
+  setModifiedMs(timeMs: number): void {
+    this.node.modifiedMs = timeMs
+  }
+
   sync(done: Done<void>): void {
     const error = this.closed ? closedError(this.path) : null
     this.space.turns.later(() => done(error))

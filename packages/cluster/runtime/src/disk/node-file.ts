@@ -1,3 +1,4 @@
+import { futimesSync } from 'node:fs'
 import { fstatSync } from 'node:fs'
 import { setImmediate } from 'node:timers'
 import { IoError } from '@millrace/base'
@@ -131,6 +132,14 @@ export class NodeFile implements File {
       throw ioError(this.path, cause)
     }
     this.length = size
+  }
+
+  setModifiedMs(timeMs: number): void {
+    try {
+      if (this.closing === null) futimesSync(this.fd, new Date(), new Date(timeMs))
+    } catch {
+      // The file keeps the time of its last write.
+    }
   }
 
   sync(done: Done<void>): void {

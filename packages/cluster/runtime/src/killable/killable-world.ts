@@ -115,6 +115,7 @@ function killableFile(inner: File, gate: CallbackGate): File {
     read: (at, into, done) => inner.read(at, into, gate.done(done)),
     disableReadahead: () => inner.disableReadahead?.() ?? false,
     deviceReadBytes: () => inner.deviceReadBytes?.() ?? 0,
+    setModifiedMs: (timeMs) => inner.setModifiedMs(timeMs),
     truncateBlocking: (size) => inner.truncateBlocking(size),
     sync: (done) => inner.sync(gate.done(done)),
     close: (done) => inner.close(gate.done(done)),

@@ -88,6 +88,13 @@ const APPENDING: Readonly<Record<string, (env: DiskEnv) => Promise<void>>> = {
     file.appendBlocking([bytes('x')])
     assert.equal(await content(env, file), '0123x')
   },
+  'a file keeps the modification time that is set after its last write': async (env) => {
+    const file = await open(env, 'a', 'create')
+    file.appendBlocking([bytes('x')])
+    file.setModifiedMs(1_000_000)
+    const [entry] = await awaitCall<readonly DirEntry[]>(env, (done) => env.disk.list(env.root, done))
+    assert.equal(entry?.modifiedMs, 1_000_000)
+  },
   'a truncation to a larger size adds zeros': async (env) => {
     const file = await open(env, 'a', 'create')
     file.appendBlocking([bytes('abcdef')])

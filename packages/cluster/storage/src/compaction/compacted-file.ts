@@ -1,6 +1,14 @@
-import { LIMITS } from '@millrace/base'
+import { type File, LIMITS } from '@millrace/base'
 import { baseOffset, encodeGap, isGap, lastOffset, leaderEpoch, type Gap } from '@millrace/records'
 import type { Segment } from '../segment/segment.ts'
+
+/**
+ * Call this after the last write of a rewritten segment. If no timestamp is left in it, retention judges it by its
+ * file's modification time, which must therefore not be that of the rewrite.
+ */
+export function keepAge(file: File, fresh: Segment): void {
+  if (fresh.index.maxTimestamp < 0) file.setModifiedMs(fresh.modifiedMs)
+}
 
 /** Writes a compacted segment: the remaining batches in order, and gaps in place of the removed ones. */
 export class CompactedFile {

@@ -8,7 +8,7 @@ import { Segment, totalBytes } from '../segment/segment.ts'
 import type { TombstoneClock } from '../types.ts'
 import { BatchCleaner, OffsetMapBuilder } from './batch-cleaner.ts'
 import { type CompactionPlan, groupSegmentsBySize, isRevoked, ownsAllSegments } from './plan.ts'
-import { CompactedFile } from './compacted-file.ts'
+import { CompactedFile, keepAge } from './compacted-file.ts'
 import { OffsetMap } from './offset-map.ts'
 import { abortSwap, swapIn } from './swap.ts'
 import { CompactedTransactions } from './transactions.ts'
@@ -168,7 +168,11 @@ export class CompactionPass {
       const rewriting = this.createRewrite(sources, (bytes) => this.append(file, bytes))
       const mark = (ended: Done<void>): void =>
         this.sourcesExist(sources) ? log.marks.raisePurge(rewriting.cleaning.purgedEnd, ended) : ended(null)
-      inOrder([(ended) => this.clean(rewriting, ended), (ended) => file.sync(ended), mark], (failed) =>
+      const sync = (ended: Done<void>): void => {
+        keepAge(file, rewriting.fresh)
+        file.sync(ended)
+      }
+      inOrder([(ended) => this.clean(rewriting, ended), sync, mark], (failed) =>
         file.close((closeError) => this.finishRewrite(rewriting, failed ?? closeError, done)),
       )
     })

@@ -104,6 +104,10 @@ export class ScheduledFile implements File {
     this.#responsive().truncateBlocking(size)
   }
 
+  setModifiedMs(timeMs: number): void {
+    if (!this.#view.io.watchdog.stalled) this.#file.setModifiedMs(timeMs)
+  }
+
   sync(done: Done<void>): void {
     this.syncs.sync(this.#view.policy.syncs(this.path), done)
   }

@@ -1,6 +1,6 @@
 import { type File, fromCallback, IoError } from '@millrace/base'
 import { BatchCheck } from '@millrace/records'
-import { CompactedFile } from '../compaction/compacted-file.ts'
+import { CompactedFile, keepAge } from '../compaction/compacted-file.ts'
 import { abortSwap, swapIn } from '../compaction/swap.ts'
 import { CLEANED_SUFFIX } from '../disk/file-names.ts'
 import type { Throttler } from '../disk/throttler.ts'
@@ -113,6 +113,7 @@ export class LogErasure {
     })
     await this.#visit(segment, (batch) => output.retain(batch, true))
     output.finish()
+    keepAge(file, fresh)
   }
 
   async #visit(segment: Segment, write?: (batch: Uint8Array) => void): Promise<ErasingVisitor> {

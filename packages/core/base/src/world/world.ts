@@ -190,6 +190,8 @@ export interface File {
   deviceReadBytes?(): number
   /** Truncates the file. The change is not durable until `sync`. Throws `IoError`. */
   truncateBlocking(size: number): void
+  /** Sets the modification time, in milliseconds since the epoch. Does nothing where the file system refuses that. */
+  setModifiedMs(timeMs: number): void
   /** Makes all earlier appends and truncations durable. After an error, every later sync fails too. */
   sync(done: Done<void>): void
   /**

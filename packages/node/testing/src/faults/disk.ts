@@ -78,6 +78,7 @@ export class FaultyDisk {
       },
       appendBlocking: (parts) => checked(() => inner.appendBlocking(parts)),
       readBlocking: (at, into) => checked(() => inner.readBlocking(at, into)),
+      setModifiedMs: (timeMs) => inner.setModifiedMs(timeMs),
       truncateBlocking: (size) => checked(() => inner.truncateBlocking(size)),
       writeAt: (at, parts, done) => inner.writeAt(at, parts, this.done(inner.path, done)),
       read: (at, into, done) => inner.read(at, into, this.done(inner.path, done)),

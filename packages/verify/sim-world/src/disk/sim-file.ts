@@ -110,6 +110,10 @@ export class SimFile implements File {
     machine.begin(caller, written, this.writeCall(at, parts))
   }
 
+  setModifiedMs(timeMs: number): void {
+    this.content.modifiedMs = timeMs
+  }
+
   sync(done: Done<void>): void {
     if (this.closing !== null) return this.refuse(done)
     if (this.poison !== null) {
