@@ -1,11 +1,12 @@
 import type { IoError } from '@millrace/base'
 import { type ClusterImage, mayErase } from '@millrace/metadata'
 import { DIGEST_RANGES, digestWidth } from '@millrace/protocol'
-import { baseOffset, crc32c, isGap, lastOffsetDelta, leaderEpoch, recordCount } from '@millrace/records'
+import { baseOffset, batchBytes, isGap } from '@millrace/records'
 import type { Damage, LogIntegrity, PartitionLog, Scrubbed, ScrubOptions } from '@millrace/storage'
 import type { BrokerEnv } from '../env.ts'
 import type { BrokerReplica } from '../replicas/replica.ts'
 import type { ReplicaSlots } from '../replicas/replica-slots.ts'
+import { contentDigest, headerDigest, mayBeRecompressed } from './batch-digest.ts'
 import { type Repairs, URGENT_ATTEMPTS } from './repairs.ts'
 
 /** A verification ends if nobody has asked for its result for this long. */
@@ -15,8 +16,6 @@ const WAIT_US = 100_000
 const FAILING_US = 10_000_000
 /** A segment that is still damaged after this many repairs is on a disk that keeps nothing. */
 const MAX_REPAIRS = 3
-/** A batch is identified by its offset, length, leader epoch, magic byte and CRC. */
-const IDENTITY_BYTES = 21
 
 /** The offsets that are compared with other replicas. */
 export interface ComparedRange {
@@ -59,6 +58,8 @@ export class Verification {
   private hasSkippedDamage = false
   /** The batches below this offset are in the digests. A segment may be read more than once. */
   private digestedEnd: number
+  /** The batches of the last chunk that must be decompressed for their digests. */
+  private readonly compressed: Uint8Array[] = []
 
   constructor(env: BrokerEnv, deps: VerificationDeps, { log, directory }: BrokerReplica, range: ComparedRange) {
     this.env = env
@@ -141,24 +142,43 @@ export class Verification {
     check()
   }
 
+  private addDigest(offset: number, digest: number): void {
+    const { digests, range } = this
+    const index = Math.floor((offset - range.from) / digestWidth(range))
+    if (digests !== null) digests[index] = (digests[index] as number) + digest
+  }
+
+  private digestCompressed(done: () => void): void {
+    const batch = this.compressed.pop()
+    if (batch === undefined) return done()
+    contentDigest(this.env.world.compute, batch, (error, digest) => {
+      if (error === null) this.addDigest(baseOffset(batch, 0), digest)
+      else this.digests = null
+      this.digestCompressed(done)
+    })
+  }
+
+  /** Gaps are left out, because replicas may split them at different offsets. */
+  private isDue(header: Uint8Array, at: number): boolean {
+    const offset = baseOffset(header, at)
+    return this.digests !== null && offset >= this.digestedEnd && offset < this.range.below && !isGap(header, at)
+  }
+
+  private readonly needsRecords = (header: Uint8Array, at: number): boolean =>
+    this.mayErase && mayBeRecompressed(header, at) && this.isDue(header, at)
+
   private readonly options: ScrubOptions = {
     pace: (bytes, resume) => {
       this.checkedBytes += bytes
       this.env.counters.scrubbedBytes += bytes
-      resume(this.isWanted)
+      this.digestCompressed(() => resume(this.isWanted))
     },
+    needsRecords: this.needsRecords,
     onBatch: (bytes, at) => {
-      const { digests, range } = this
+      if (!this.isDue(bytes, at)) return
       const offset = baseOffset(bytes, at)
-      // Gaps are left out, because replicas may split them at different offsets.
-      if (digests === null || offset < this.digestedEnd || offset >= range.below || isGap(bytes, at)) return
-      const index = Math.floor((offset - range.from) / digestWidth(range))
-      // Releases may compress the rest of an erased batch differently, so its CRC is not compared.
-      const isThinned = this.mayErase && recordCount(bytes, at) <= lastOffsetDelta(bytes, at)
-      const identity = isThinned
-        ? offset + (leaderEpoch(bytes, at) << 16) + recordCount(bytes, at)
-        : crc32c(bytes, at, at + IDENTITY_BYTES)
-      digests[index] = (digests[index] as number) + identity
+      if (this.needsRecords(bytes, at)) this.compressed.push(bytes.slice(at, at + batchBytes(bytes, at)))
+      else this.addDigest(offset, headerDigest(bytes, at))
       this.digestedEnd = offset + 1
     },
   }

@@ -1,6 +1,7 @@
 // Tests repairs and retired logs together with tiered storage, disk moves and changes of topics.
+import { gzipSync } from 'node:zlib'
 import { overrideLimits, ZERO_UUID } from '@millrace/base'
-import { OLDEST_LEVEL } from '@millrace/metadata'
+import { NEWEST_LEVEL, OLDEST_LEVEL } from '@millrace/metadata'
 import { assembleBatch, crc32c, encodeBatch, recordsSection } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
 import { TIERED, UploadingCluster } from '../tiering/uploading-cluster.ts'
@@ -133,19 +134,40 @@ describe('the log of a removed replica, while the remaining one cannot be repair
   })
 })
 
-it('gives a thinned batch the digest of the previous release until the upgrade is finalized', async () => {
-  const cluster = await UploadingCluster.with({}, { replicas: [1] })
-  const { produced, machine } = cluster.named(1, 't')
-  const { integrity, image } = cluster.broker(1).context
-  // As in the mirror of a compacted topic.
-  const whole = encodeBatch([{ key: null, value: null, timestamp: 1, headers: [] }], { baseOffset: 0 })
-  const records = { section: recordsSection(whole, 0), recordCount: 1, lastOffsetDelta: 1 }
-  const times = { baseTimestamp: 1, maxTimestamp: 1 }
-  const options = { baseOffset: 0, leaderEpoch: machine.leaderEpoch }
-  const batch = assembleBatch({ ...records, ...times }, records.section, options)
-  expect(await cluster.answer((done) => produced.append(batch, -1, done))).toBe(0)
-  const request = { topic: 't', id: 'v', partitions: [{ partition: 0, from: 0, below: 2 }] }
-  Object.assign(image, { finalizedLevel: OLDEST_LEVEL })
-  await cluster.reaches(() => integrity.verify(request).partitions[0]?.isDone === true)
-  expect(integrity.verify(request).partitions[0]?.digests[0]).toBe(crc32c(batch, 0, 21) | 0)
+describe('a batch that has lost records', () => {
+  /** Returns the batch and its digest. Without a level, the batch is not compressed. */
+  async function digest(value: string, { level = -1, isFinalized = true } = {}) {
+    const cluster = await UploadingCluster.with({}, { replicas: [1] })
+    const { produced, machine } = cluster.named(1, 't')
+    const { integrity, image } = cluster.broker(1).context
+    const record = { key: null, value: Buffer.from(value.repeat(2000)), timestamp: 1, headers: [] }
+    const section = recordsSection(encodeBatch([record], { baseOffset: 0 }), 0)
+    const records = { section, recordCount: 1, lastOffsetDelta: 1, baseTimestamp: 1, maxTimestamp: 1 }
+    const options = { baseOffset: 0, leaderEpoch: machine.leaderEpoch }
+    const batch =
+      level < 0
+        ? assembleBatch(records, section, options)
+        : assembleBatch(records, gzipSync(section, { level }), { ...options, codec: 'gzip' })
+    expect(await cluster.answer((done) => produced.append(batch, -1, done))).toBe(0)
+    const request = { topic: 't', id: 'v', partitions: [{ partition: 0, from: 0, below: 2 }] }
+    Object.assign(image, { finalizedLevel: isFinalized ? NEWEST_LEVEL : OLDEST_LEVEL })
+    await cluster.reaches(() => integrity.verify(request).partitions[0]?.isDone === true)
+    return { batch, digest: integrity.verify(request).partitions[0]?.digests[0] }
+  }
+
+  it.each([-1, 6])('is compared by its content, with gzip level %i', async (level) => {
+    expect((await digest('a', { level })).digest).not.toBe((await digest('b', { level })).digest)
+  })
+
+  it('is the same however it was compressed, and in whatever chunks it is read', async () => {
+    const expected = (await digest('a', { level: 9 })).digest
+    expect((await digest('a', { level: 0 })).digest).toBe(expected)
+    using _ = overrideLimits({ scrubChunkBytes: 512 })
+    expect((await digest('a', { level: 0 })).digest).toBe(expected)
+  })
+
+  it('has the digest of the previous release until the upgrade is finalized', async () => {
+    const found = await digest('a', { level: 6, isFinalized: false })
+    expect(found.digest).toBe(crc32c(found.batch, 0, 21) | 0)
+  })
 })

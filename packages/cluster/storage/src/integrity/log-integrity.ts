@@ -148,6 +148,7 @@ export class SegmentedLogIntegrity implements LogIntegrity {
         index.add(bytes, at, position)
         options.onBatch?.(bytes, at)
       },
+      needsRecords: options.needsRecords,
       onChunk: ({ length }, next) =>
         options.pace === undefined
           ? next(null)

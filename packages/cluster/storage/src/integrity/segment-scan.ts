@@ -11,6 +11,7 @@ export interface ScanRequest {
   readonly segment: Segment
   readonly from: BatchStart
   readonly onBatch: OnBatch
+  readonly needsRecords?: ChunkCheck['needsRecords']
   /** Receives each chunk after its check, even a damaged one. An error ends the scan. */
   readonly onChunk: (chunk: Uint8Array, done: Done<void>) => void
 }
@@ -34,6 +35,7 @@ export function scanSegment(log: LogState, request: ScanRequest, done: Done<Scan
   const size = segment.size - segment.bufferedBytes
   const endOffset = log.writtenEndOf(segment)
   const check = new ChunkCheck(from, log.epochs, request.onBatch)
+  check.needsRecords = request.needsRecords
   const buffer = new Uint8Array(Math.min(LIMITS.scrubChunkBytes, size))
   const hasChanged = (): boolean =>
     !log.isUsable || segment.removed || segment.truncations !== truncations || segment.logPath !== logPath

@@ -62,6 +62,8 @@ export interface ScrubOptions {
   pace?(bytes: number, resume: (isWanted: boolean) => void): void
   /** Receives the header of each intact batch, at index `at` of `bytes`. */
   onBatch?(bytes: Uint8Array, at: number): void
+  /** Selects, by their headers, the batches that `onBatch` receives whole. */
+  readonly needsRecords?: (header: Uint8Array, at: number) => boolean
 }
 
 /** The result of scrubbing one segment. */

@@ -24,8 +24,10 @@ export interface BatchStart {
 /** Receives an intact batch, whose header is at index `at` of `bytes`, and which begins at `position` of its file. */
 export type OnBatch = (bytes: Uint8Array, at: number, position: number) => void
 
-/** Applies {@link BatchCheck} to a file that is read in chunks of any size. It keeps at most one batch header. */
+/** Applies {@link BatchCheck} to a file that is read in chunks of any size. It keeps at most one batch. */
 export class ChunkCheck {
+  /** Selects the batches that `onBatch` receives whole. Of the others it may receive only the header. */
+  needsRecords: ((header: Uint8Array, at: number) => boolean) | undefined
   readonly batches: BatchCheck
   readonly #onBatch: OnBatch | undefined
   readonly #header = new Uint8Array(BATCH_HEADER_BYTES)
@@ -33,6 +35,8 @@ export class ChunkCheck {
   /** How many bytes of the current batch earlier chunks contained. */
   #seen = 0
   #crc = 0
+  /** The current batch, if its records are needed and it spans chunks. */
+  #kept: Uint8Array | null = null
 
   constructor({ position, offset }: BatchStart, epochs: KnownEpochs, onBatch?: OnBatch) {
     this.batches = new BatchCheck(offset, epochs)
@@ -71,18 +75,23 @@ export class ChunkCheck {
     const remaining = end - this.#position
     if (this.#seen < BATCH_HEADER_BYTES) header.set(part, this.#seen)
     else this.#crc = continueCrc32c(this.#crc, part)
+    this.#kept?.set(part, this.#seen)
     this.#seen += part.length
     if (this.#seen < Math.min(BATCH_HEADER_BYTES, remaining)) return null
     if (this.#seen === BATCH_HEADER_BYTES) this.#crc = crc32c(header, CRC_FROM, BATCH_HEADER_BYTES)
     const problem = headerProblem(header, 0, remaining)
+    if (problem === null && this.#seen === BATCH_HEADER_BYTES && this.needsRecords?.(header, 0) === true)
+      (this.#kept = new Uint8Array(batchBytes(header, 0))).set(header)
     if (problem !== null || this.#missingBytes > 0) return problem
-    return this.#crc === storedCrc(header, 0) ? (this.batches.header(header, 0) ?? this.#pass(header, 0)) : CRC_MISMATCH
+    if (this.#crc !== storedCrc(header, 0)) return CRC_MISMATCH
+    return this.batches.header(header, 0) ?? this.#pass(this.#kept ?? header, 0)
   }
 
   #pass(bytes: Uint8Array, at: number): null {
     this.#onBatch?.(bytes, at, this.#position)
     this.#position += batchBytes(bytes, at)
     this.#seen = 0
+    this.#kept = null
     return null
   }
 }
