@@ -1,3 +1,4 @@
+import { assembleBatch, encodeBatch, recordsSection } from '@millrace/records'
 import type { TestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
 import { connectTo, run } from '../command.ts'
@@ -131,4 +132,31 @@ test('an erasure also holds for the backups of an earlier topic with that name, 
   const restored = await site.cluster({ properties })
   await site.report(restored, '--at', before)
   await expectErased(restored, kept)
+})
+
+test('an unreadable batch holds back the erasure until it is deleted, and no restore brings it back', async () => {
+  const site = new Site()
+  const cluster = await site.cluster({ topics: { local: {} }, properties })
+  const { admin } = cluster.client
+  const timestamp = cluster.now()
+  const record = { key: Buffer.from('ada'), value: Buffer.from(ERASED), timestamp }
+  const section = recordsSection(encodeBatch([record]), 0).subarray(0, -1)
+  const records = { section, recordCount: 1, lastOffsetDelta: 0, baseTimestamp: timestamp, maxTimestamp: timestamp }
+  const replica = cluster.node(1).broker?.context.replicas.find('local', 0)
+  if (typeof replica !== 'object') throw new Error('the broker has no replica')
+  expect(await new Promise((resolve) => replica.produced.append(assembleBatch(records, section), -1, resolve))).toBe(0)
+  await cluster.send('local', [{ key: 'grace', value: KEPT }])
+  await admin.backUpCluster()
+  const before = new Date(cluster.now()).toISOString()
+  await admin.erase({ topic: 'local', keys: ['ada'] })
+  await expect.poll(async () => JSON.stringify(await admin.describeErasures()), WAIT).toContain('cannot be read')
+  await admin.deleteRecords('local', 0, 1)
+  await expect.poll(() => admin.describeErasures(), WAIT).toMatchObject([{ stage: 'done' }])
+  await cluster.close()
+  const [refusing, lenient] = [await site.cluster(), await site.cluster()]
+  const refused = await site.restore(refusing, '--topic', 'local', '--at', before)
+  expect(refused.stderr).toContain('the keys of the batch at offset 0 cannot be read')
+  const { stdout, stderr } = await site.restore(lenient, '--topic', 'local', '--at', before, '--allow-missing')
+  expect(stdout + stderr).toContain('offsets 0 to 0')
+  await expectErased(lenient, [`0@1 grace=${KEPT}`], ['local'])
 })

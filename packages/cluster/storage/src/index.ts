@@ -41,5 +41,12 @@ export type { CopyReader } from './directory/gap-filler.ts'
 export type { LostOffsets } from './directory/repair-notes.ts'
 export { eachLimited } from './disk/flow.ts'
 export { LeaderEpochCache } from './log/leader-epoch-cache.ts'
-export { Eraser, erasureHash, type ErasureEnd, type ErasureRule } from './erasure/eraser.ts'
+export {
+  describeUnreadable,
+  emptiedBatch,
+  Eraser,
+  erasureHash,
+  type ErasureEnd,
+  type ErasureRule,
+} from './erasure/eraser.ts'
 export type { ErasedTopic } from './erasure/types.ts'

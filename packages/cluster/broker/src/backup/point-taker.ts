@@ -88,7 +88,7 @@ export class PointTaker {
     this.deps = deps
     const { image, bucket, erasures, updates } = deps
     const writer = (this.writer = new PointWriter(bucket, world, deps.owner, (log, batch) =>
-      erasures.erase(log, [batch]).every((erased) => isGap(erased, 0)),
+      isGap(erasures.erase(log, batch) ?? batch, 0),
     ))
     this.erased = new ErasedPoints({ image, bucket, writer, updates })
     this.stragglers = { unavailable: new Stragglers(world.clock), damaged: new Stragglers(world.clock) }

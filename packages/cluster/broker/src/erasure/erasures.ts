@@ -102,8 +102,8 @@ export class Erasures implements BrokerErasures {
     this.#timer?.cancel()
   }
 
-  filter(log: { topicId: Uuid; partition: number }, batches: readonly Uint8Array[]): Uint8Array[] {
-    return this.#deps.known.erase(log, batches)
+  filter(log: { topicId: Uuid; partition: number }, batch: Uint8Array): Uint8Array | null {
+    return this.#deps.known.erase(log, batch)
   }
 
   async erase(request: EraseRecordsRequest): Promise<EraseRecordsResponse> {

@@ -42,10 +42,10 @@ export class KnownErasures {
     return this.#unfinished
   }
 
-  /** Returns the batches without their erased records. A batch that cannot be read stays as it is. */
-  erase({ topicId, partition }: { topicId: Uuid; partition: number }, batches: readonly Uint8Array[]): Uint8Array[] {
+  /** Returns the batch without its erased records, or null if it may have some but cannot be read. */
+  erase({ topicId, partition }: { topicId: Uuid; partition: number }, batch: Uint8Array): Uint8Array | null {
     const eraser = this.topics.get(topicId)?.eraser
-    return batches.map((batch) => eraser?.tryErase(partition, batch) ?? batch)
+    return eraser === undefined ? batch : eraser.tryErase(partition, batch)
   }
 
   /** Returns the erasures that wait for a partition's remote tier, except `finished`. */
@@ -73,9 +73,13 @@ export class KnownErasures {
         const erasedEnd = Math.min(this.endIn(log), log.highWatermark)
         const batches = splitBatches(donation.batches)
         const invalid = donation.batches.subarray(sum(batches.map(({ length }) => length)))
+        const erased = batches.map((batch) => this.erase(log, batch))
+        // The donor has no usable copy of a batch that cannot be read. The repair asks again from there.
+        const unreadable = erased.indexOf(null)
+        if (unreadable === 0) return done(null)
         done({
           ...donation,
-          batches: Buffer.concat([...this.erase(log, batches), invalid]),
+          batches: Buffer.concat((unreadable < 0 ? [...erased, invalid] : erased.slice(0, unreadable)) as Uint8Array[]),
           compactedEnd: Math.max(donation.compactedEnd, erasedEnd),
         })
       })

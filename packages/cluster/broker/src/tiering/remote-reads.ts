@@ -2,7 +2,6 @@ import { ErrorCode, type ObjectStore, type World } from '@millrace/base'
 import { brokerConfigValue, parseInteger } from '@millrace/settings'
 import { REMOTE_CACHE } from '@millrace/storage'
 import { type ManifestCache, type RemoteLog, RemoteReader } from '@millrace/tiering'
-import { splitBatches } from '@millrace/records'
 import type { Membership } from '../controller-link/membership.ts'
 import type { LogDirectories } from '../directories/log-directories.ts'
 import type { ReplicaState } from '../replicas/replica-state.ts'
@@ -80,7 +79,7 @@ export class RemoteReads {
       bounds: () => ({ head: replica.tierHead, logStart: replica.logStart, localStart: localStart(replica) }),
       isOver: () =>
         replica.outOfService !== ErrorCode.NONE || replica.machine.leaderEpoch !== leaderEpoch || isOutdated(),
-      erase: isUnclean ? (parts) => erasures.erase(log, parts.flatMap(splitBatches)) : undefined,
+      erase: isUnclean ? (batch) => erasures.erase(log, batch) : undefined,
       isMemoryOnly: () => isUnclean || isOutdated(),
       wake: () => replica.touch(),
     }

@@ -117,11 +117,7 @@ export class Eraser {
     while (!this.#isErased(partition, epoch, reader))
     const filter = new RecordFilter(batch, records)
     while (filter.reader.next()) if (!this.#isErased(partition, epoch, filter.reader)) filter.keep()
-    if (filter.count === 0 && producerId(batch, 0) < 0)
-      return encodeGap({ baseOffset: baseOffset(batch, 0), lastOffset: lastOffset(batch, 0), leaderEpoch: epoch })
-    const erased = filter.count === 0 ? withoutRecords(batch) : filteredBatch(batch, filter)
-    if (isScheduledDelivery(batch, 0)) toggleScheduledDelivery(erased, 0)
-    return erased
+    return filter.count === 0 ? emptiedBatch(batch) : withFlagsOf(batch, filteredBatch(batch, filter))
   }
 
   /** Like `erase`, but returns null for a batch that is damaged or cannot be read. */
@@ -149,6 +145,23 @@ export class Eraser {
     }
     return false
   }
+}
+
+/** Removes all records from a batch, whose producer and offsets stay. It need not be able to read them. */
+export function emptiedBatch(batch: Uint8Array): Uint8Array {
+  if (producerId(batch, 0) >= 0) return withFlagsOf(batch, withoutRecords(batch))
+  const offsets = { baseOffset: baseOffset(batch, 0), lastOffset: lastOffset(batch, 0) }
+  return encodeGap({ ...offsets, leaderEpoch: leaderEpoch(batch, 0) })
+}
+
+/** Says that a batch may have erased records, although none can be found. */
+export function describeUnreadable(batch: Uint8Array): string {
+  return `the keys of the batch at offset ${baseOffset(batch, 0)} cannot be read, so it may have erased records`
+}
+
+function withFlagsOf(original: Uint8Array, batch: Uint8Array): Uint8Array {
+  if (isScheduledDelivery(original, 0)) toggleScheduledDelivery(batch, 0)
+  return batch
 }
 
 function precedes(epoch: number, offset: number, end: ErasureEnd | undefined): boolean {

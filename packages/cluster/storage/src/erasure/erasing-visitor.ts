@@ -1,13 +1,15 @@
 import { IoError } from '@millrace/base'
-import { baseOffset } from '@millrace/records'
+import { nextOffset } from '@millrace/records'
 import type { BatchVisitor, BatchWork } from '../segment/record-reader.ts'
-import type { Eraser } from './eraser.ts'
+import { describeUnreadable, emptiedBatch, type Eraser } from './eraser.ts'
 
 /** A file of batches from which records are erased. */
 export interface ErasedFile {
   readonly eraser: Eraser
   readonly partition: number
   readonly path: string
+  /** The offset below which the records are deleted anyway. */
+  readonly logStart?: number
 }
 
 /**
@@ -39,20 +41,16 @@ export class ErasingVisitor implements BatchVisitor {
   }
 
   records(batch: Uint8Array, section: Uint8Array | null): BatchWork {
-    const { eraser, partition, path } = this.#file
+    const { eraser, partition, path, logStart = 0 } = this.#file
     const advance = (): true => {
-      const erased = section && eraser.tryErase(partition, batch, section)
-      if (erased === null) throw unreadableBatch(path, batch)
+      const read = section && eraser.tryErase(partition, batch, section)
+      if (read === null && nextOffset(batch, 0) > logStart)
+        throw new IoError('EOTHER', path, `${describeUnreadable(batch)}; to go on, delete the records up to its end`)
+      const erased = read ?? emptiedBatch(batch)
       this.hasErased ||= erased !== batch
       this.#write?.(erased)
       return true
     }
     return { advance }
   }
-}
-
-/** The error for a batch whose keys are unknown, and which may therefore have erased records. */
-function unreadableBatch(path: string, batch: Uint8Array): IoError {
-  const problem = `the keys of the batch at offset ${baseOffset(batch, 0)} cannot be read`
-  return new IoError('EOTHER', path, `${problem}; to go on, delete the partition's records up to that batch`)
 }

@@ -121,7 +121,8 @@ export class LogErasure {
     this.#check(segment)
     if (segment === log.active) log.store.writeBuffered()
     const { logPath: path, size } = segment
-    const visitor = new ErasingVisitor({ eraser: this.#eraser, partition: log.partition, path }, write)
+    const { partition, logStart } = log
+    const visitor = new ErasingVisitor({ eraser: this.#eraser, partition, path, logStart }, write)
     const request = {
       world: log.deps.world,
       disk: log.deps.disks.compaction,

@@ -7,7 +7,6 @@ import {
   RateLimitedLog,
   type World,
   fromCallback,
-  sum,
 } from '@millrace/base'
 import type { TimestampHit } from '@millrace/records'
 import { Catalog } from './catalog.ts'
@@ -17,7 +16,7 @@ import { Demand } from './demand.ts'
 import { Downloads } from './downloads.ts'
 import type { ManifestCache } from './manifest-cache.ts'
 import { RemoteSearch } from './search.ts'
-import { blocksFor, holeSlice, pendingSlice, sliceBatches } from './slices.ts'
+import { blocksFor, holeSlice, pendingSlice, sliceBatches, withoutErased } from './slices.ts'
 import { type Task, TaskQueue } from './tasks.ts'
 import type { ReadCounters, ReadStatus, RemoteLog, RemoteRead, RemoteSlice } from './types.ts'
 
@@ -227,7 +226,13 @@ export class RemoteReader {
     const { bytes } = blocks.range
     const at = blocks.range.at - chunk.index.range.at
     const into = read.memory?.take(bytes) ?? new Uint8Array(bytes)
-    const finish = (): RemoteSlice => this.served(chunk, read, sliceBatches(blocks, into, read))
+    const finish = (): RemoteSlice | null => {
+      const slice = withoutErased(chunk.log, sliceBatches(blocks, into, read))
+      if (!(slice instanceof IoError)) return this.served(chunk, read, slice)
+      this.failed(chunk.log, slice)
+      this.world.timers.after(0, () => done(slice, pendingSlice(read.offset)))
+      return null
+    }
     this.cache.touch(chunk)
     if (chunk.content !== null) {
       // Copy the bytes, because the chunk may be evicted before the response is sent.
@@ -237,7 +242,10 @@ export class RemoteReader {
     const file = chunk.file as ChunkFile
     this.files.read(file, { at, into }, (unread, count) => {
       const error = unread ?? blocks.findCorruption(into.subarray(0, count), file.path)
-      if (error === null) return done(null, finish())
+      if (error === null) {
+        const slice = finish()
+        return slice === null ? undefined : done(null, slice)
+      }
       if (chunk.file === file) this.files.fail(error)
       this.cache.dropFile(chunk)
       chunk.log.wake()
@@ -265,8 +273,7 @@ export class RemoteReader {
       chunk.demand.satisfied()
       this.downloads.update()
     }
-    const parts = chunk.log.erase?.(slice.parts)
-    return parts === undefined ? slice : { ...slice, parts, bytes: sum(parts.map(({ length }) => length)) }
+    return slice
   }
 
   private failed({ topic, partition }: RemoteLog, error: IoError): void {

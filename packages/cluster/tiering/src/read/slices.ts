@@ -1,6 +1,7 @@
-import { baseOffset, batchBytes, encodeGap, isGap, nextOffset, NONE, restOfGap } from '@millrace/records'
+import { IoError, sum } from '@millrace/base'
+import { baseOffset, batchBytes, encodeGap, isGap, nextOffset, NONE, restOfGap, splitBatches } from '@millrace/records'
 import type { SegmentIndex } from '../format/segment-index.ts'
-import type { RemoteRead, RemoteSlice } from './types.ts'
+import type { RemoteLog, RemoteRead, RemoteSlice } from './types.ts'
 
 /** The most offsets that one gap batch can span, because its offset delta has 32 bits. */
 const MAX_GAP_OFFSETS = 2 ** 31 - 1
@@ -48,4 +49,18 @@ export function sliceBatches(
     nextOffset: next,
     aborted: blocks.abortedWithin(offset, next),
   }
+}
+
+/** Removes the erased records. A batch that cannot be read may have some, so it ends the slice, or fails the read. */
+export function withoutErased({ erase, topic, partition }: RemoteLog, slice: RemoteSlice): RemoteSlice | IoError {
+  if (erase === undefined) return slice
+  const parts: Uint8Array[] = []
+  for (const batch of slice.parts.flatMap(splitBatches)) {
+    const erased = erase(batch)
+    if (erased !== null) parts.push(erased)
+    else if (parts.length > 0) break
+    else return new IoError('EIO', `${topic}-${partition}`, `the keys at offset ${baseOffset(batch, 0)} cannot be read`)
+  }
+  const bytes = sum(parts.map(({ length }) => length))
+  return { ...slice, parts, bytes, nextOffset: nextOffset(parts.at(-1) as Uint8Array, 0) }
 }

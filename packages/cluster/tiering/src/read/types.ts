@@ -11,8 +11,8 @@ export interface RemoteLog extends TieredPartition {
   bounds(): { readonly head: TierHead | null; readonly logStart: number; readonly localStart: number }
   /** Whether the epoch is over, the replica is gone, or an erasure has changed the records. */
   isOver(): boolean
-  /** Present while the segments may have erased records. Returns a read's batches without them. */
-  readonly erase?: ((parts: readonly Uint8Array[]) => readonly Uint8Array[]) | undefined
+  /** Present while the segments may have erased records. Returns a batch without them, or null if it is unreadable. */
+  readonly erase?: ((batch: Uint8Array) => Uint8Array | null) | undefined
   /** Whether chunks must stay off the disk, because they may have erased records. */
   isMemoryOnly?(): boolean
   /** Makes the waiting readers call `prepare` again, asynchronously. */

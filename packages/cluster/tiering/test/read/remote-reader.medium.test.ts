@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { IoError, overrideLimits } from '@millrace/base'
 import { NO_TIER_HEAD } from '@millrace/metadata'
+import { baseOffset } from '@millrace/records'
 import { FAULTLESS_BUCKET } from '@millrace/sim-world'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { objectKey } from '../../src/format/keys.ts'
@@ -200,6 +201,14 @@ describe('more lookups than fit into a deadline', () => {
     }
     expect(known.size).toBe(logs.length)
   })
+})
+
+it('a consumer stops at a batch that may have erased records but cannot be read', () => {
+  const unreadable = baseOffset(log.batches[5] as Uint8Array, 0)
+  Object.assign(log, { erase: (batch: Uint8Array) => (baseOffset(batch, 0) === unreadable ? null : batch) })
+  const consumer = consume(rig, log)
+  rig.until(() => consumer.errors > 1)
+  expect(consumer.offset).toBe(unreadable)
 })
 
 describe('a bad object', () => {

@@ -1,8 +1,8 @@
 import { IoError, MillraceError, OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, type Uuid, ZERO_UUID } from '@millrace/base'
 import type { BrokerContext, BrokerTiering, Replica } from '@millrace/broker'
 import { topicSource } from '@millrace/metadata'
-import { isTransactional, splitBatches } from '@millrace/records'
-import { Eraser } from '@millrace/storage'
+import { baseOffset, isTransactional, nextOffset, splitBatches } from '@millrace/records'
+import { describeUnreadable, emptiedBatch, Eraser } from '@millrace/storage'
 import {
   type Bucket,
   type DamagedRange,
@@ -183,9 +183,17 @@ export class RestoreWorker {
     return point
   }
 
-  private withoutErased(log: SavedLog, bytes: Uint8Array): Uint8Array[] {
-    const batches = this.broker.erasures.filter(log, splitBatches(bytes))
-    return batches.map((batch) => this.eraser.tryErase(log.partition, batch) ?? batch)
+  /** A batch that may have erased records but cannot be read counts as damaged. */
+  private withoutErased(point: RestorePoint, log: SavedLog, bytes: Uint8Array): Uint8Array[] {
+    return splitBatches(bytes).map((batch) => {
+      const filtered = this.broker.erasures.filter(log, batch)
+      const erased = filtered && this.eraser.tryErase(log.partition, filtered)
+      if (erased !== null) return erased
+      const problem = describeUnreadable(batch)
+      if (!this.task.allowMissing) throw new IoError('EIO', logName(point, log), problem)
+      this.report(point, log, { from: baseOffset(batch, 0), below: nextOffset(batch, 0), problem })
+      return emptiedBatch(batch)
+    })
   }
 
   /**
@@ -331,7 +339,7 @@ export class RestoreWorker {
       this.status.steps++
       this.status.bytes += batches.length
       await this.pace(log, batches.length)
-      await writer.write(this.withoutErased(log, batches).map(committedOnly(aborted)))
+      await writer.write(this.withoutErased(point, log, batches).map(committedOnly(aborted)))
     }
   }
 
@@ -363,7 +371,7 @@ export class RestoreWorker {
     for await (const { log, batches } of this.read(point, [...rests.keys()])) {
       const target = rests.get(log)
       this.status.bytes += batches.length
-      if (target !== undefined) yield { ...target, batches: this.withoutErased(log, batches) }
+      if (target !== undefined) yield { ...target, batches: this.withoutErased(point, log, batches) }
     }
   }
 
