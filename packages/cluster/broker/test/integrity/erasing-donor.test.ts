@@ -20,7 +20,8 @@ function unreadableAt(baseOffset: number): Uint8Array {
 /** Returns what a repair receives of a donor's batches, after an erasure that ends at offset 3. */
 function received(batches: readonly Uint8Array[]): Uint8Array | undefined {
   const hashes = [{ prefixLength: -1, values: [erasureHash(ID, Buffer.from('ada'))] }]
-  const erasure = { topicId: ID, secret: ID, hashes, keyHeader: null, headers: [], ends: [{ epoch: 0, endOffset: 3 }] }
+  const rule = { secret: ID, hashes, keyHeader: null, headers: [], keySuffixBytes: 0, before: [] }
+  const erasure = { ...rule, topicId: ID, ends: [{ epoch: 0, endOffset: 3 }] }
   const tables = { erasure: new Map([[ID, erasure]]), erasureProgress: new Map() }
   const known = new KnownErasures({ table: (name: 'erasure') => tables[name] } as unknown as ClusterImage)
   const log = { topicId: ID, partition: 0, highWatermark: 4, epochEnd: () => null } as unknown as PartitionLog

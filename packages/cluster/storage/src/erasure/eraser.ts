@@ -82,7 +82,7 @@ export class Eraser {
 
   /** Returns an eraser of the same keys that covers all records, which are passed as those of partition 0. */
   withoutEnds(): Eraser {
-    return new Eraser(this.#rules.map((rule) => ({ ...rule, ends: [{ epoch: Infinity, endOffset: 0 }] })))
+    return new Eraser(this.#rules.map((rule) => ({ ...rule, before: [], ends: [{ epoch: Infinity, endOffset: 0 }] })))
   }
 
   /** The last of the rules' ends in a partition. */

@@ -9,7 +9,8 @@ const SECRET = 'AAAAAAAAAAAAAAAAAAAAAQ'
 export function eraserBelow(endOffset: number): Eraser {
   const hashes = [{ prefixLength: -1, values: [erasureHash(SECRET, Buffer.from('ada'))] }]
   const ends = [{ epoch: 0, endOffset }]
-  return new Eraser([{ secret: SECRET, hashes, keyHeader: null, headers: [], keepsTombstones: false, ends }])
+  const rule = { secret: SECRET, hashes, keyHeader: null, headers: [], keySuffixBytes: 0, keepsTombstones: false }
+  return new Eraser([{ ...rule, before: [endOffset], ends }])
 }
 
 export function keyedBatch(key: string, baseOffset: number, timestamp = 1): Uint8Array {
