@@ -34,6 +34,13 @@ export type { AddedPartitionsEffect } from './run/versions/added-partitions.ts'
 export { checkVersion } from './run/versions/check-version.ts'
 export type { VersionCheck } from './run/versions/check-version.ts'
 export type { StreamsConnection } from './run/connection.ts'
+export { eraseState, planStateErasure, purgeState } from './run/erasure/erase-state.ts'
+export type {
+  StateErasure,
+  StateErasureOptions,
+  StateErasurePlan,
+  StateErasureRequest,
+} from './run/erasure/erase-state.ts'
 export type { InputMetrics, StreamsMetrics, TaskMetrics } from './run/metrics.ts'
 export type { CheckOptions, QueryOptions, RunOptions, SnapshotOptions } from './run/options.ts'
 export { planReset, resetApplication } from './run/reprocessing/reset.ts'

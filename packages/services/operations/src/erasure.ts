@@ -49,6 +49,8 @@ export interface ErasurePlan {
   readonly erasures: readonly PlannedErasure[]
   /** The retry and dead letter topics of groups that this user may not read, and that are not known to be related. */
   readonly unchecked: readonly string[]
+  /** The streams applications that read the topics, and may have the keys in their state. */
+  readonly applications: readonly string[]
   /** The request's keys and prefixes that no record has. They may be mistyped. */
   readonly unmatched: ReadonlySet<Uint8Array>
 }
@@ -81,14 +83,16 @@ export async function planErasure(client: Client, request: ErasureRequest): Prom
       { ...target, topic: undeliverableTopic(target.topic) },
     ].filter(({ topic }) => existing.has(topic))
   const erasures: PlannedErasure[] = []
-  const unchecked = new Set<string>()
+  const [unchecked, applications] = [new Set<string>(), new Set<string>()]
   const unmatched = new Set([...request.keys, ...request.prefixes])
   const wanted = { ...request, unmatched }
   for (const origin of request.topics) {
     if (request.erased?.includes(origin) !== true)
       for (const target of withCompanions({ topic: origin })) erasures.push(await search(client, target, wanted))
     const headers = Object.fromEntries(ORIGIN_HEADERS.map((name) => [name, origin]))
-    const related = new Set([...request.deadLetterTopics, ...(await topicsOfReaders(client, origin))])
+    const { groups } = await findConsumerGroups({ client, options: {} }, origin)
+    for (const group of groups) if (existing.has(`${group}-topology`)) applications.add(group)
+    const related = new Set([...request.deadLetterTopics, ...(await topicsOfGroups(client, groups))])
     for (const topic of new Set([...ofGroups, ...related]))
       try {
         const found: Search[] = []
@@ -100,12 +104,11 @@ export async function planErasure(client: Client, request: ErasureRequest): Prom
         unchecked.add(topic)
       }
   }
-  return { erasures, unchecked: [...unchecked], unmatched }
+  return { erasures, unchecked: [...unchecked], applications: [...applications], unmatched }
 }
 
-/** The names of the retry and dead letter topics of the groups that read a topic. They need not exist. */
-async function topicsOfReaders(client: Client, topic: string): Promise<readonly string[]> {
-  const { groups } = await findConsumerGroups({ client, options: {} }, topic)
+/** The names of the retry and dead letter topics of some groups. They need not exist. */
+async function topicsOfGroups(client: Client, groups: readonly string[]): Promise<readonly string[]> {
   const configured = async (name: string): Promise<string[]> => {
     const [entries = []] = await client.admin.configs.describe([{ type: 'group', name }]).catch((error: unknown) => {
       if (findAuthorizationError(error) === null) throw error

@@ -1,18 +1,28 @@
-import { setTimeout } from 'node:timers/promises'
-import { countText, isoTime, listText, pluralize, sizeText, textLines } from '@millrace/base'
-import type { Client, ErasureStatus } from '@millrace/client'
+import { countText, listText, pluralize, textLines } from '@millrace/base'
+import type { Client } from '@millrace/client'
 import { toSelections } from '@millrace/client/internal'
 import { type ErasurePlan, type ErasureRequest, planErasure } from '@millrace/operations'
 import { RecordDecoder } from '@millrace/query'
+import { eraseState, planStateErasure, purgeState, type StateErasurePlan } from '@millrace/streams'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
-import { type ClusterOptions, withClient } from '../../connect.ts'
+import { withClient } from '../../connect.ts'
 import { partlyDone, UsageError } from '../../failure.ts'
-import { displayName, note, print, printJson } from '../../output.ts'
+import { note } from '../../output.ts'
 import { openRegistry, type RegistryOptions, toCliError } from '../../schemas/registry-access.ts'
 import { StatusLine } from '../../status-line.ts'
 import { readText } from '../../text-files.ts'
+import {
+  awaitReceipts,
+  coverageOf,
+  describe,
+  printAll,
+  printApplication,
+  PROGRESS,
+  showStatus,
+  type StatusFlags,
+} from './erasure-receipts.ts'
 
-interface EraseFlags extends ClusterOptions, ConfirmOptions, RegistryOptions {
+interface EraseFlags extends StatusFlags, ConfirmOptions, RegistryOptions {
   readonly topic?: readonly string[]
   readonly key?: readonly string[]
   readonly prefix?: readonly string[]
@@ -21,7 +31,8 @@ interface EraseFlags extends ClusterOptions, ConfirmOptions, RegistryOptions {
   readonly deadLetterTopic?: readonly string[]
   readonly exact?: boolean
   readonly wait: boolean
-  readonly status?: true | readonly string[]
+  readonly application?: readonly string[]
+  readonly step?: readonly string[]
 }
 
 /** `places` says where the user has given each key and prefix, so that no message needs to repeat one. */
@@ -30,36 +41,91 @@ type PlacedRequest = ErasureRequest & { readonly places: ReadonlyMap<Uint8Array,
 /** What editors and spreadsheets add to a key without showing it. */
 const INVISIBLE = /^[\s\p{Cf}]|[\s\p{Cf}]$|\p{Cc}/u
 const LISTED_PLACES = 20
-const POLL_MS = 300
-const PROGRESS = { loggedMs: 10_000 }
 
 /** Erases keys from topics and waits for the receipt, or shows the status of erasures. */
 export async function erase(flags: EraseFlags): Promise<void> {
   if (flags.status !== undefined) return withClient(flags, (client) => showStatus(client, flags))
   const request = await readRequest(flags)
   await withClient(flags, async (client) => {
-    const plan = flags.exact === true ? exactPlan(request) : await searchTopics(client, request)
-    const selections = plan.erasures.flatMap((erasure) => erasure.selections)
-    for (const selection of selections) await client.admin.erase(selection, { validateOnly: true })
-    for (const warning of warningsOf(plan, request)) note(warning)
-    const effects = (): string[] =>
-      plan.erasures.map(({ topic, records }) =>
+    const applications = await planApplications(client, request, flags)
+    const outputs = [...new Set(applications.flatMap((plan) => plan.outputs))]
+    const inputs = { ...request, topics: request.topics.filter((topic) => !outputs.includes(topic)) }
+    const first = flags.exact === true ? exactPlan(inputs) : await searchTopics(client, inputs)
+    const plans = [
+      first,
+      ...(outputs.length === 0 ? [] : [await searchTopics(client, { ...request, topics: outputs })]),
+    ]
+    const erasures = plans.flatMap((plan) => plan.erasures)
+    for (const selection of erasures.flatMap(({ selections }) => selections))
+      await client.admin.erase(selection, { validateOnly: true })
+    for (const warning of warningsOf(plans, request, flags)) note(warning)
+    const effects = (): string[] => [
+      ...erasures.map(({ topic, records }) =>
         flags.exact === true
           ? `Topic ${topic} will lose all records with these keys.`
           : `Topic ${topic} will lose ${pluralize(records, 'record')}.`,
-      )
+      ),
+      ...applications.flatMap(coverageOf),
+    ]
     if (!(await confirm(flags, { question: 'Erase these records for good, also from backups?', effects }))) return
     const ids: string[] = []
     try {
-      for (const selection of selections) ids.push((await client.admin.erase(selection)).id)
+      for (const selection of first.erasures.flatMap(({ selections }) => selections))
+        ids.push((await client.admin.erase(selection)).id)
+      if (applications.length > 0) note('If you interrupt this command, run it again.')
+      else note(`The cluster goes on even if you interrupt this command: millrace erase --status ${ids.join(' ')}`)
+      for (const plan of applications) for await (const id of eraseApplication(client, plan, inputs)) ids.push(id)
     } catch (error) {
       throw ids.length === 0
         ? error
         : partlyDone(`${pluralize(ids.length, 'erasure was', 'erasures were')} recorded.`, error)
     }
-    note(`The cluster goes on even if you interrupt this command: millrace erase --status ${ids.join(' ')}`)
     printAll(await (flags.wait ? awaitReceipts(client, ids) : describe(client, ids)), flags)
+    for (const plan of applications)
+      printApplication(plan, await whileWaiting(plan, (onWait) => purgeState(client, plan, { onWait })), flags)
   })
+}
+
+/** An application may read the outputs of those before it. */
+async function planApplications(
+  client: Client,
+  request: ErasureRequest,
+  flags: EraseFlags,
+): Promise<StateErasurePlan[]> {
+  const { keys, prefixes } = request
+  const plans: StateErasurePlan[] = []
+  for (const application of new Set(flags.application)) {
+    const topics = [...request.topics, ...plans.flatMap(({ outputs }) => outputs)]
+    plans.push(await planStateErasure(client, application, { topics, steps: flags.step ?? [], keys, prefixes }))
+  }
+  return plans
+}
+
+/** Erases the state of an application, and then what it has written until then. Yields the IDs of the erasures. */
+async function* eraseApplication(
+  client: Client,
+  plan: StateErasurePlan,
+  inputs: ErasureRequest,
+): AsyncGenerator<string> {
+  const state = await whileWaiting(plan, (onWait) => eraseState(client, plan, { onWait }))
+  yield* state.erasureIds
+  const erased = [...plan.request.topics.filter((topic) => !plan.outputs.includes(topic)), ...plan.repartitionTopics]
+  const topics = [...new Set([...erased, ...plan.outputs])]
+  const { erasures } = await searchTopics(client, {
+    ...inputs,
+    topics,
+    erased,
+    deadLetterTopics: state.deadLetterTopics,
+  })
+  for (const selection of erasures.flatMap(({ selections }) => selections)) {
+    const hasSinks = plan.outputs.includes(selection.topic) && !state.withoutTombstones.includes(selection.topic)
+    yield (await client.admin.erase(selection, hasSinks ? { tombstones: true } : {})).id
+  }
+}
+
+function whileWaiting<T>(plan: StateErasurePlan, run: (onWait: (reason: string) => void) => Promise<T>): Promise<T> {
+  const line = new StatusLine(PROGRESS)
+  return run((reason) => line.show(() => `${plan.application}: waiting for ${reason}`)).finally(() => line.clear())
 }
 
 async function readRequest(flags: EraseFlags): Promise<PlacedRequest> {
@@ -79,7 +145,9 @@ async function readRequest(flags: EraseFlags): Promise<PlacedRequest> {
   const prefixes = numbered(prefix, '--prefix').map(toBytes)
   if (places.size === 0 && flags.keysFrom !== undefined)
     throw new UsageError(`${flags.keysFrom} has no keys.`, 'Write one key on each line.')
-  if (topics.length === 0 || places.size === 0)
+  if (flags.step !== undefined && new Set(flags.application).size !== 1)
+    throw new UsageError('--step needs exactly one --application.', 'Run the command once for each application.')
+  if ((topics.length === 0 && flags.step === undefined) || places.size === 0)
     throw new UsageError('Specify --topic, and --key, --prefix or --keys-from.', 'To list erasures, use --status.')
   const request = { topics, deadLetterTopics: flags.deadLetterTopic ?? [], keys, prefixes, places }
   return hex || flags.exact === true ? request : { ...request, decodeKeys: await openKeyDecoder(flags) }
@@ -118,7 +186,7 @@ function exactPlan({ topics, keys, prefixes }: ErasureRequest): ErasurePlan {
     records: 0,
     undecodable: 0,
   }))
-  return { erasures, unchecked: [], unmatched: new Set() }
+  return { erasures, unchecked: [], applications: [], unmatched: new Set() }
 }
 
 async function searchTopics(client: Client, request: ErasureRequest): Promise<ErasurePlan> {
@@ -128,8 +196,10 @@ async function searchTopics(client: Client, request: ErasureRequest): Promise<Er
   return planErasure(client, { ...request, onProgress }).finally(() => line.clear())
 }
 
-function warningsOf({ erasures, unchecked, unmatched }: ErasurePlan, { places }: PlacedRequest): string[] {
-  const missing = [...places].filter(([item]) => unmatched.has(item)).map(([, place]) => place)
+function warningsOf(plans: readonly ErasurePlan[], { places }: PlacedRequest, flags: EraseFlags): string[] {
+  const isUnmatched = (item: Uint8Array): boolean => plans.every(({ unmatched }) => unmatched.has(item))
+  const missing = [...places].filter(([item]) => isUnmatched(item)).map(([, place]) => place)
+  const others = new Set(plans.flatMap(({ applications }) => applications)).difference(new Set(flags.application))
   const more = missing.length > LISTED_PLACES ? [`${countText(missing.length - LISTED_PLACES)} more`] : []
   const listed = listText([...missing.slice(0, LISTED_PLACES), ...more])
   const count = `${countText(missing.length)} of the ${countText(places.size)} keys and prefixes`
@@ -137,86 +207,20 @@ function warningsOf({ erasures, unchecked, unmatched }: ErasurePlan, { places }:
     ...(missing.length === 0
       ? []
       : [`No record has ${count}: ${listed}. Check their spelling. Binary keys need --hex.`]),
-    ...unchecked.map((topic) => `Topic ${topic} is not covered, because this user may not read it.`),
-    ...erasures
+    ...Array.from(
+      others,
+      (name) =>
+        `The streams application ${name} reads these topics. To erase the keys from its state, add --application ${name}.`,
+    ),
+    ...plans
+      .flatMap(({ unchecked }) => unchecked)
+      .map((topic) => `Topic ${topic} is not covered, because this user may not read it.`),
+    ...plans
+      .flatMap(({ erasures }) => erasures)
       .filter(({ undecodable }) => undecodable > 0)
       .map(
         ({ topic, undecodable }) =>
           `Topic ${topic} keeps ${pluralize(undecodable, 'record')} whose keys cannot be decoded. To erase those, use --hex.`,
       ),
   ]
-}
-
-async function showStatus(client: Client, flags: EraseFlags): Promise<void> {
-  const { status = true } = flags
-  const erasures = await (status === true ? client.admin.describeErasures() : describe(client, status))
-  if (erasures.length === 0) note('The cluster remembers no erasure.')
-  printAll(erasures, flags)
-}
-
-async function describe({ admin }: Client, ids: readonly string[]): Promise<readonly ErasureStatus[]> {
-  const erasures = await admin.describeErasures({ ids })
-  const unknown = ids.find((id) => !erasures.some((erasure) => erasure.id === id))
-  if (unknown === undefined) return erasures
-  throw new UsageError(`Erasure ${displayName(unknown)} is unknown.`, 'List the erasures: millrace erase --status')
-}
-
-async function awaitReceipts({ admin }: Client, ids: readonly string[]): Promise<readonly ErasureStatus[]> {
-  const line = new StatusLine(PROGRESS)
-  const told = new Set<string>()
-  for (let before: readonly string[] = []; ; await setTimeout(POLL_MS)) {
-    const erasures = await admin.describeErasures({ ids })
-    const waiting = erasures.filter(({ finishedAt }) => finishedAt === null)
-    if (waiting.length === 0 && erasures.length === ids.length) {
-      line.clear()
-      return erasures
-    }
-    // A problem that is gone at the next poll needs nobody's attention.
-    const problems = waiting.flatMap(problemsOf)
-    for (const problem of problems.filter((text) => before.includes(text) && !told.has(text))) {
-      told.add(problem)
-      line.clear()
-      note(problem)
-    }
-    before = problems
-    const [first] = waiting
-    if (first !== undefined)
-      line.show(() => `${first.topic}: ${progressOf(first)} (${waiting.length} of ${ids.length} left)`)
-  }
-}
-
-function printAll(erasures: readonly ErasureStatus[], { json }: EraseFlags): void {
-  for (const erasure of erasures) {
-    const { id, topic, keys, prefixes, requestedAt, finishedAt } = erasure
-    const what = listText([
-      ...(keys > 0 ? [pluralize(keys, 'key')] : []),
-      ...(prefixes > 0 ? [pluralize(prefixes, 'prefix', 'prefixes')] : []),
-    ])
-    const lines =
-      finishedAt === null ? [`Not finished: ${progressOf(erasure)}.`, ...problemsOf(erasure)] : receiptOf(erasure)
-    if (json === true) printJson(erasure)
-    else
-      print(`Erasure ${id} of ${what} in topic ${topic}, requested ${isoTime(requestedAt)}\n  ${lines.join('\n  ')}\n`)
-  }
-}
-
-function receiptOf({ finishedAt, cleanBrokers, backupsExpireAt }: ErasureStatus): string[] {
-  const disks = `the disks of ${cleanBrokers.length === 1 ? 'broker' : 'brokers'} ${listText(cleanBrokers)}`
-  const finished = `Finished ${isoTime(finishedAt ?? 0)}`
-  if (backupsExpireAt === null) return [`${finished}: ${disks} are clean, and no restore point has the records.`]
-  return [
-    `${finished}: ${disks}, the tiered segments and all later restore points are clean.`,
-    `Earlier restore points are due to expire ${isoTime(backupsExpireAt)}. A restore leaves the records out.`,
-  ]
-}
-
-function progressOf({ stage, pendingBrokers, pendingTiers, checkedBytes, totalBytes }: ErasureStatus): string {
-  if (stage === 'tiers') return `rewriting the tiered segments of ${pluralize(pendingTiers, 'partition')}`
-  if (stage !== 'logs') return 'waiting for the next restore point'
-  const brokers = `${pendingBrokers.length === 1 ? 'broker' : 'brokers'} ${listText(pendingBrokers)}`
-  return `waiting for ${brokers}, ${sizeText(checkedBytes)} of ${sizeText(totalBytes)} checked`
-}
-
-function problemsOf({ problems }: ErasureStatus): string[] {
-  return problems.map(({ broker, message }) => `Broker ${broker}: ${displayName(message)}`)
 }

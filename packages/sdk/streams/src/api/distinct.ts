@@ -40,7 +40,10 @@ export function distinctStep<K, V>(
     name,
     inputs: [source.input],
     // An ID is written after the state of later steps. A crash between the two would otherwise lose its record.
-    stores: [{ name, keys, value: json(), role: 'internal', writeOrder: 'last' }, timerStore(step.timers, timerKey)],
+    stores: [
+      { name, keys, value: json(), role: 'internal', writeOrder: 'last' },
+      { ...timerStore(step.timers, timerKey), timerKey: (at) => (at as IdKey).key },
+    ],
     settings: { within: durationLiteral(withinMs), late: durationLiteral(lateMs) },
     lateMs,
     create: distinct(step),

@@ -82,7 +82,7 @@ export function queryableStores({ parts, globals }: Topology): string[] {
 }
 
 /** The changelog of a store: an internal topic, named as in Kafka Streams, or the source topic of a table. */
-export function changelogTopic(application: string, { name, source }: StoreSpec): string {
+export function changelogTopic(application: string, { name, source }: Pick<StoreSpec, 'name' | 'source'>): string {
   return source ?? `${application}-${name}-changelog`
 }
 

@@ -4,6 +4,7 @@ import type { HealthMonitor, HealthSample } from '@millrace/client/internal'
 import { subTopologyName, type SubTopology } from '../graph/topology.ts'
 import { StepError } from '../task/step-error.ts'
 import type { ClientHandle } from './connection.ts'
+import { WorkerErasures } from './erasure/worker-erasures.ts'
 import { GlobalTables } from './state/global-tables.ts'
 import { sampleTasks } from './health.ts'
 import { InputWatch } from './input/input-watch.ts'
@@ -50,6 +51,7 @@ export class Worker implements AsyncDisposable {
   private readonly standbys: Standbys
   private readonly queries: Queries
   private readonly watch: InputWatch
+  private readonly erasures: WorkerErasures
   private readonly monitor: HealthMonitor
   private readonly runners = new Map<string, TaskRunner>()
   /** The tasks that are still stopping. They are tracked here because the group does not wait for dropped tasks. */
@@ -68,6 +70,7 @@ export class Worker implements AsyncDisposable {
     const { world, client, topology, version, history, counts, placements, settings } = deps
     const { address, standbys } = settings
     this.copies = copies
+    this.erasures = new WorkerErasures(deps)
     this.standbys = new Standbys({ copies, create: (task) => this.createStandby(task) })
     this.rollout = new Rollout({
       topology,
@@ -180,8 +183,18 @@ export class Worker implements AsyncDisposable {
   /** Resolves when the group has assigned the tasks. @internal */
   async join(): Promise<void> {
     await this.watch.look()
+    const { erasures } = this
+    await erasures.refresh()
     const pauseTasks = (): Promise<unknown> => this.restartTasks()
-    this.globals = await GlobalTables.open({ ...this.deps, pauseTasks }, (error) => this.fail(error))
+    this.globals = await GlobalTables.open({ ...this.deps, erasures, pauseTasks }, (error) => this.fail(error))
+    erasures.watch({
+      runners: this.runners,
+      stopping: this.stopping,
+      standbys: this.standbys,
+      globals: this.globals,
+      copies: this.copies,
+      members: this.members,
+    })
     this.group.share(this.rollout.works)
     await Promise.race([this.assigned.promise, this.end.promise])
     // Use a fresh promise without handlers, so that a later error surfaces as an unhandled rejection instead of being
@@ -284,7 +297,7 @@ export class Worker implements AsyncDisposable {
     this.removedTasks.close()
     this.queries.close()
     this.deps.bound?.close()
-    this.closing ??= Promise.all([this.group.close(), this.standbys.close()])
+    this.closing ??= Promise.all([this.group.close(), this.standbys.close(), this.erasures.close()])
       .then(() => this.globals?.close())
       .then(() => this.copies.close())
       .then(async () => void (await Promise.all([this.deps.release(), ...this.stopping.values()])))
@@ -367,6 +380,7 @@ export class Worker implements AsyncDisposable {
         share: () => this.shared,
         ready,
         watch: this.watch,
+        erasures: this.erasures,
         turn: (signal) => this.rollout.awaitTurn(signal).then(() => globals.loaded(signal)),
         global: (store) => globals.store(store),
         failed: (error) => this.fail(error, this.runners.get(name)),
@@ -408,6 +422,7 @@ export class Worker implements AsyncDisposable {
       ...this.deps,
       ...found,
       id: task,
+      erasures: this.erasures,
       completed: () => {
         if (this.closing === null && this.members.hasTooMany(task)) this.group.share(this.rollout.works)
       },

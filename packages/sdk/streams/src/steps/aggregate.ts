@@ -40,6 +40,12 @@ export class AggregateOperator {
     this.emit = context.output()
     const onExpired = emitDeletion(this.emit, (states) => orNothing(() => combined.result(states as States)).value)
     this.totals = expiringStore(context, store, expiry, onExpired)
+    context.onErase(store, ({ key, timestamp: time }) => {
+      const { value, timestamp, headers } = this.totals.entry(key)
+      const change = { store, key, value, timestamp, headers }
+      this.totals.delete(key, time)
+      context.changes.during(change, () => onExpired(key, change, time))
+    })
   }
 
   readonly receive = (row: Row): void => {

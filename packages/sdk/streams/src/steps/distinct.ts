@@ -1,7 +1,8 @@
+import { hash } from 'node:crypto'
 import { isExactInteger } from '../decimal.ts'
 import type { OperatorFactory } from '../graph/node.ts'
 import type { RecordFunction } from '../row.ts'
-import type { IdKey } from '../task/keys.ts'
+import { ID_BYTES, type IdKey } from '../task/keys.ts'
 import { requireKey } from '../task/step-context.ts'
 
 export interface DistinctStep {
@@ -10,9 +11,6 @@ export interface DistinctStep {
   readonly idOf: RecordFunction<unknown, unknown, unknown>
   readonly withinMs: number
 }
-
-/** Limits the size of a timer list, which holds 64 IDs. */
-const MAX_ID_LENGTH = 1000
 
 /**
  * Passes a record unless one with the same key and ID has passed within `withinMs` of its event time. The store has the
@@ -47,12 +45,15 @@ export function distinct({ store, timers: timerStore, idOf, withinMs }: Distinct
   }
 }
 
-/** Throws for an ID that different events may share, because all but one of them would be dropped. */
+/**
+ * Returns the hash by which an ID is stored. Tombstones and timers thus never hold an ID, and an erasure can tell it
+ * from the key. Throws for an ID that different events may share, because all but one of them would be dropped.
+ */
 function toId(id: unknown): string {
   if (typeof id === 'number' && !isExactInteger(id))
     throw new TypeError(`the ID ${id} is not an exact integer: read it as a bigint or a string`)
   const text = typeof id === 'string' || typeof id === 'number' || typeof id === 'bigint' ? String(id) : null
-  if (text !== null && text !== '' && text.length <= MAX_ID_LENGTH && text.isWellFormed()) return text
+  if (text !== null && text !== '' && text.isWellFormed()) return hash('sha256', text, 'base64url').slice(0, ID_BYTES)
   const given = text === null ? `a value of the type ${id === null ? 'null' : typeof id}` : `"${text.slice(0, 40)}"`
-  throw new TypeError(`an ID must be an integer, or a text of 1 to ${MAX_ID_LENGTH} characters, not ${given}`)
+  throw new TypeError(`an ID must be an integer, or a well-formed text that is not empty, not ${given}`)
 }

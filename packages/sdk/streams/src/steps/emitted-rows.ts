@@ -61,6 +61,7 @@ export class EmittedRows<E extends Emission> {
     this.emitted = context.store(emitter.store)
     this.lookup = emitter.table.read(context)
     context.inBackground(() => this.reconcileAll())
+    context.onErase(emitter.store, (deletion) => this.receive(deletion))
   }
 
   receive(row: Row): void {

@@ -58,6 +58,7 @@ export class HeldRows {
     this.lists = new Lists(context.store(store))
     this.receive = receive
     this.store = store
+    context.onErase(store, ({ key }) => void this.keys.delete(context.keyId((key as PartKey).key)))
   }
 
   /**

@@ -66,6 +66,7 @@ export function subscriberStore(name: string): StoreSpec<LinkKey, Link> {
     keys: plainKeys(json<LinkKey>()),
     value: json<Link>(),
     role: 'internal',
+    isOfOtherKeys: true,
     writeOrder: 'first',
     partialMark,
   }

@@ -105,7 +105,7 @@ export function storeTable(store: string, expiry: Expiry | null = null, keyless?
   return (context) => {
     const emit = context.output()
     const values = expiringStore(context, store, expiry, emitDeletion(emit))
-    return (row) => {
+    const receive = (row: Row): void => {
       if (row.key === null && keyless !== undefined) {
         if (keyless === 'skip' || row.value === null) return context.count('withoutKey')
         throw new TypeError("the record has no key. To ignore such records, set keyless: 'skip' for the table.")
@@ -122,6 +122,8 @@ export function storeTable(store: string, expiry: Expiry | null = null, keyless?
       const change = new Row(row.key, row.value, source, new OldValue(() => old ?? null, previous))
       context.changes.during(previous, () => emitChange(emit, change))
     }
+    context.onErase(store, receive)
+    return receive
   }
 }
 

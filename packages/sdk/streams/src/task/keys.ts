@@ -23,6 +23,9 @@ export interface KeyCodec<K> {
   readonly schema: ReaderSchema | undefined
   /** Returns the part of a store key that is the key of a record. */
   recordKey(key: K): unknown
+  /** An encoded key is the record's key in this format, followed by `suffixBytes` bytes. */
+  readonly format: Format<unknown>
+  readonly suffixBytes: number
 }
 
 /**
@@ -42,11 +45,13 @@ export interface PartKey<K = unknown> extends WindowKey<K> {
   readonly part: number
 }
 
-/** The store key of an event's ID. It is encoded as the record key, the ID in UTF-8, and the ID's length in 16 bits. */
+/** The store key of an event's ID. It is encoded as the record key followed by `id`, a hash of `ID_BYTES` bytes. */
 export interface IdKey<K = unknown> {
   readonly key: K
   readonly id: string
 }
+
+export const ID_BYTES = 22
 
 export function plainKeys<K>(given: Format<K>): KeyCodec<K> {
   const format = SmallJson.for(forState(given))
@@ -58,6 +63,8 @@ export function plainKeys<K>(given: Format<K>): KeyCodec<K> {
     sorted: () => plainKeys(sortedFormat(format)),
     schema: format.readerSchema,
     recordKey: (key) => key,
+    format,
+    suffixBytes: 0,
   }
 }
 
@@ -74,6 +81,8 @@ export function windowKeys<K>(given: Format<K>): KeyCodec<WindowKey<K>> {
     sorted: () => windowKeys(sortedFormat(format)),
     schema: format.readerSchema,
     recordKey: ({ key }) => key,
+    format,
+    suffixBytes: 8,
   }
 }
 
@@ -91,6 +100,8 @@ export function partKeys<K>(given: Format<K>): KeyCodec<PartKey<K>> {
     sorted: () => partKeys(sortedFormat(format)),
     schema: format.readerSchema,
     recordKey: ({ key }) => key,
+    format,
+    suffixBytes: 12,
   }
 }
 
@@ -99,22 +110,16 @@ export function idKeys<K>(given: Format<K>): KeyCodec<IdKey<K>> {
   return {
     group: ({ key }) => toKeyId(key, format),
     id: ({ id }) => id,
-    encode: ({ key, id }, context) => {
-      const [own, length] = [format.encode(key, context), Buffer.byteLength(id)]
-      const bytes = Buffer.allocUnsafe(own.length + length + 2)
-      bytes.set(own)
-      bytes.write(id, own.length)
-      bytes.writeUInt16BE(length, own.length + length)
-      return bytes
-    },
-    decode: (stored, context) => {
-      const [bytes, end] = [Buffer.from(stored), stored.length - 2]
-      const at = end - bytes.readUInt16BE(end)
-      return { key: format.decode(bytes.subarray(0, at), context), id: bytes.toString('utf8', at, end) }
-    },
+    encode: ({ key, id }, context) => Buffer.concat([format.encode(key, context), Buffer.from(id, 'latin1')]),
+    decode: (bytes, context) => ({
+      key: format.decode(bytes.subarray(0, -ID_BYTES), context),
+      id: latin1(bytes.subarray(-ID_BYTES)),
+    }),
     sorted: () => idKeys(sortedFormat(format)),
     schema: format.readerSchema,
     recordKey: ({ key }) => key,
+    format,
+    suffixBytes: ID_BYTES,
   }
 }
 

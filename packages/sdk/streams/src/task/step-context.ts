@@ -96,6 +96,11 @@ export interface StepContext {
    * lagging input still holds an update that extends its TTL.
    */
   onJoinedChange(expire: (key: unknown, time: number) => void): void
+  /**
+   * Registers what an erasure does before it deletes an entry of a store, such as telling later steps. The listener
+   * gets a row without a value, whose key is that of the entry.
+   */
+  onErase(store: string, listener: (deletion: Row) => void): void
   /** The canonical form of a key. Needed where the bytes of keys are compared. */
   equalKey<K>(key: K): K
   /** Returns a string ID for a key. Two keys have the same ID only if they are equal. */

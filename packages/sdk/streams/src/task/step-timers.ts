@@ -32,6 +32,8 @@ export class StepTimers {
    * would fire too late.
    */
   private readonly shiftMs: number
+  /** Each queue by the name of its store and its clock. */
+  private readonly byName = new Map<string, TimerQueue>()
   private store: TimerStore | null = null
   /** The watermarks of the most recently started commit and the most recently completed one. */
   private committing = -Infinity
@@ -78,11 +80,17 @@ export class StepTimers {
       },
     })
     this.queues[clock].push(queue)
+    this.byName.set(`${name} ${clock}`, queue)
     return {
       set: (time, key, mark) => queue.set(time + shiftMs, key, mark),
       setCancellable: (time, key) => queue.setCancellable(time + shiftMs, key),
       forget: (time, key, part) => queue.forget(time + shiftMs, key, part),
     }
+  }
+
+  /** Removes the timers of some keys from one entry of a store. */
+  erase(store: string, at: PartKey<string>, isErased: (key: unknown) => boolean): void {
+    this.byName.get(`${store} ${at.key}`)?.erase(at, isErased)
   }
 
   /** When the next timer may be due, or Infinity. */

@@ -61,6 +61,10 @@ export interface StoreSpec<K = any, V = any> {
   readonly keepsHeaders?: boolean
   /** `internal` stores hold a step's lists and timers, and cannot be queried. */
   readonly role: 'table' | 'windows' | 'internal'
+  /** Set for a store of timers. Returns the record key for which a timer is set. */
+  readonly timerKey?: (key: unknown) => unknown
+  /** Marks a store whose entries belong to other keys than those of its step, so that an erasure leaves them. */
+  readonly isOfOtherKeys?: boolean
   /**
    * Marks a store that did not exist in earlier library releases. It is left out of the topology description. Otherwise
    * a worker of an earlier release would see a store that it does not have, and conclude that starting would lose

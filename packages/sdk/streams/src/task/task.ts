@@ -3,6 +3,8 @@ import type { Receive, SinkNode, StepNode } from '../graph/node.ts'
 import { changelogTopic, dropsLate } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
 import { Changes } from './changes.ts'
+import type { ErasedKeys } from './erased-keys.ts'
+import { type ErasableStep, eraseKeys } from './erasure.ts'
 import { type Clock, finite, isPlausible, type Marker, resultTime, type StepWatermark } from './event-time.ts'
 import { FanOut } from './fan-out.ts'
 import { followedBy, Jobs } from './jobs.ts'
@@ -46,6 +48,7 @@ export class Task {
   private readonly forwarders: ReadonlyMap<Source, (row: Row) => void>
   /** The timers of each step that has any, in topological order. */
   private readonly timers: StepTimers[] = []
+  private readonly steps = new Map<string, ErasableStep>()
   private readonly stepCounters: Record<string, Record<string, number>> = {}
   private readonly sinks: readonly SinkNode[]
   private readonly watermarks: ReadonlyMap<string, StepWatermark>
@@ -264,6 +267,11 @@ export class Task {
     for (const timers of this.timers) timers.written()
   }
 
+  /** Queues the job that deletes keys from a step. Later steps get the deletions of its tables' rows. */
+  erase(step: string, keys: ErasedKeys): void {
+    this.jobs.addUrgent(eraseKeys(this.steps.get(step) as ErasableStep, keys))
+  }
+
   /** Drops all cached state, after the database was changed externally. */
   forget(): void {
     for (const store of this.stores.values()) store.forget()
@@ -326,6 +334,7 @@ export class Task {
     const late = dropsLate(options.subTopology, node)
       ? undefined
       : forwarder(options.subTopology, { node: node.name, output: 'late' }, receivers)
+    const listeners = new Map<string, (deletion: Row) => void>()
     const context: StepContext = {
       partition: options.partition,
       pending: this.pendingWork(node.name),
@@ -356,6 +365,7 @@ export class Task {
       expireJoined: (key, time) => joined.forEach((table) => this.expirers.get(table)?.(key, time)),
       onJoinedChange: (expire) =>
         void this.expirers.set(node.name, (key, time) => expire(key, Math.min(time, watermark.upcomingInput))),
+      onErase: (store, listener) => void listeners.set(store, listener),
       equalKey: this.equalKey,
       keyId: this.keyId,
       count: (counter) => void (counters[counter] = (counters[counter] ?? 0) + 1),
@@ -364,6 +374,7 @@ export class Task {
     }
     const timers: StepTimers = new StepTimers(node, { watermark, jobs, context, options })
     const receive = node.create(context)
+    this.steps.set(node.name, { context, timers, listeners })
     if (timers.isUsed) this.timers.unshift(timers)
     return errors.guard(node.name, receive, tombstoneReceiver(node, options.subTopology, context))
   }

@@ -35,7 +35,7 @@ export interface Timers {
 
 /** The store for the timers of a step whose keys have this format. */
 export function timerStore(name: string, key: Format<unknown>): StoreSpec {
-  return { ...listStore(name, text, key), writeOrder: 'around' }
+  return { ...listStore(name, text, key), timerKey: (own) => own, writeOrder: 'around' }
 }
 
 export type TimerStore = Store<PartKey<string>, Chunk<unknown>>
@@ -132,6 +132,17 @@ export class TimerQueue implements Timers {
     this.lists.remove({ key: this.clock, start, part }, (item) => item.time === time && isKey(item.value))
   }
 
+  /** Removes the timers of some keys from one part of a list. */
+  erase(at: PartKey<string>, isErased: (key: unknown) => boolean): void {
+    const isGone = ({ value }: Item<unknown>): boolean => value !== null && isErased(value)
+    if (!this.open.has(at.start)) return this.lists.remove(at, isGone)
+    // A cursor knows the timers that have fired by their indexes, so these timers only lose their keys.
+    const { value: chunk, timestamp } = this.store.entry(at)
+    if (chunk?.items.some(isGone) !== true) return
+    const items = chunk.items.map((item) => (isGone(item) ? { ...item, value: null } : item))
+    this.store.set(at, { ...chunk, items }, timestamp)
+  }
+
   /** Calls `onTimer` for all timers up to `now`, in timestamp order, and once for each time, key and mark. */
   fire(now: number): void {
     // Reset duplicate detection. A timer that was set after the previous call must fire, even if a timer with the same
@@ -141,7 +152,8 @@ export class TimerQueue implements Timers {
       const cursor = this.cursors.peek()
       if (cursor !== undefined && cursor.time < this.buckets.next) {
         const timer = this.take(cursor)
-        if (timer !== undefined && this.isFirst(timer)) this.onTimer(timer.time, timer.value, timer.mark)
+        if (timer !== undefined && timer.value !== null && this.isFirst(timer))
+          this.onTimer(timer.time, timer.value, timer.mark)
         else if (cursor.part === 0) continue
         if (this.mustPause()) return
       } else if (!this.openNext()) return

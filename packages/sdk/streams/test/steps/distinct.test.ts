@@ -76,7 +76,7 @@ it.each([
   [null, 'not a value of the type null'],
   ['', 'not ""'],
   [{}, 'not a value of the type object'],
-  ['x'.repeat(1001), '1 to 1000 characters'],
+  ['\uD800', 'a well-formed text'],
   [0.5, 'the ID 0.5 is not an exact integer'],
   [1e30, 'is not an exact integer'],
 ])('a record fails for an ID that does not tell events apart (%#)', (id, message) => {

@@ -135,6 +135,11 @@ export class Members {
     return this.all.length > 0
   }
 
+  /** This worker's member ID, or null while it is not in the group. */
+  get id(): string | null {
+    return this.isJoined ? this.ownId : null
+  }
+
   /** Whether the group has assigned a task to this worker, which may not have started it yet. */
   isOwn(task: string): boolean {
     return this.ownerOf(task)?.id === this.ownId

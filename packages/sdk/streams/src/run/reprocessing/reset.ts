@@ -3,6 +3,7 @@ import { type Client, KafkaError, type TopicListing } from '@millrace/client'
 import type { StoredVersion } from '../../graph/history.ts'
 import { Lineage } from '../../graph/lineage.ts'
 import { lateTopic, topologyTopic } from '../../graph/topology.ts'
+import { erasureTopic } from '../erasure/erasure-log.ts'
 import { processedTopic } from '../resume/processed-offsets.ts'
 import { findTopics } from '../topics.ts'
 import { storedVersion } from '../versions/stored-topology.ts'
@@ -59,7 +60,13 @@ function inDeletionOrder(application: string, ofSteps: readonly string[]): strin
   const { repartitions = [], changelogs = [] } = Object.groupBy(ofSteps, (topic) =>
     topic.endsWith('-repartition') ? 'repartitions' : 'changelogs',
   )
-  return [...repartitions, processedTopic(application).name, ...changelogs, topologyTopic(application)]
+  return [
+    ...repartitions,
+    processedTopic(application).name,
+    ...changelogs,
+    erasureTopic(application).name,
+    topologyTopic(application),
+  ]
 }
 
 /**

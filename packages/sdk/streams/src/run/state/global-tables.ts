@@ -7,6 +7,7 @@ import { DELETE_RETENTION_MS } from '../../graph/describe.ts'
 import { preparation } from '../../task/source.ts'
 import type { Store } from '../../task/store.ts'
 import { Task } from '../../task/task.ts'
+import type { WorkerErasures } from '../erasure/worker-erasures.ts'
 import { type Backlog, followMerged, readMerged } from '../input/merged-partitions.ts'
 import { restoreCounts, predatesRestore } from '../resume/restore-counts.ts'
 import { isTooOld, tombstoneRetentionMs } from './restore.ts'
@@ -35,6 +36,7 @@ const MIN_RETENTION_MS = 10_000
 const COMPARED = ' compared'
 
 interface GlobalTablesDeps extends Omit<TaskDeps, 'global'> {
+  readonly erasures: Pick<WorkerErasures, 'purgeId'>
   /** Pauses all tasks until the tables are `loaded`. Resolves once no task is processing records. */
   readonly pauseTasks: () => Promise<unknown>
 }
@@ -136,6 +138,13 @@ export class GlobalTables {
     this.restarting.abort()
   }
 
+  /** Returns whether the files are as of a purge. If not, the tables are loaded again from their erased topics. */
+  async purge(purgeId: string): Promise<boolean> {
+    if (this.deps.topology.globals.sources.length === 0) await this.clearForPurge()
+    else if (this.isLoaded && this.state.position.purgeId !== purgeId) this.restart()
+    return this.state.position.purgeId === purgeId
+  }
+
   async close(): Promise<void> {
     this.closing.abort()
     this.restarting.abort()
@@ -167,6 +176,7 @@ export class GlobalTables {
    */
   private async catchUp(): Promise<readonly Backlog[]> {
     const { signal } = (this.restarting = new AbortController())
+    await this.clearForPurge()
     const startedAt = this.deps.world.wallMs()
     const backlogs = await this.positions(startedAt)
     await this.apply(readMerged(this.deps, backlogs, signal), startedAt, this.isLoaded ? this.retentionMs : undefined)
@@ -182,6 +192,17 @@ export class GlobalTables {
     if (!signal.aborted) this.isLoaded = true
     this.events.emit('loaded')
     return backlogs
+  }
+
+  /** A topic that is not compacted has no tombstones for its erased keys, so the tables start empty. */
+  private async clearForPurge(): Promise<void> {
+    const { state, deps } = this
+    const { purgeId } = deps.erasures
+    if (purgeId === undefined || purgeId === state.position.purgeId) return
+    this.isLoaded = deps.topology.globals.sources.length === 0
+    if (!this.isLoaded) await deps.pauseTasks()
+    for (const topic of Object.keys(state.position.changelogs)) await state.clear(topic)
+    await state.purge(purgeId)
   }
 
   private get retentionMs(): number {

@@ -49,6 +49,8 @@ export class Snapshots {
   private dueAt = Infinity
   /** Resolves when no upload is in progress. */
   uploaded: Promise<void> = Promise.resolve()
+  /** The purge of which all stored snapshots are known to be. */
+  purgeId: string | undefined
   private readonly closing = new AbortController()
   private readonly signal: AbortSignal
 
@@ -62,9 +64,14 @@ export class Snapshots {
     return this.world.wallMs() >= this.dueAt
   }
 
-  /** Schedules the next snapshot relative to the latest stored one, which another worker may have taken. */
-  async begin(): Promise<void> {
+  /**
+   * Deletes the snapshots from before the state's last purge. Schedules the next snapshot relative to the latest stored
+   * one, which another worker may have taken.
+   */
+  async begin(purgeId?: string): Promise<void> {
+    const { storage, directory } = this.options
     try {
+      if (purgeId !== undefined) await this.deleteOld(new Set(await storage.list(`${directory}/files`)), purgeId)
       const [last] = await this.manifests()
       // Schedule the next snapshot relative to the last one. If the last snapshot is dated in the future, because its
       // worker's clock was ahead, count from now instead.
@@ -162,24 +169,26 @@ export class Snapshots {
     const name = `${directory}/manifests/${String(order).padStart(15, '0')}-${this.world.uuid()}.json`
     await storage.put(name, Buffer.from(JSON.stringify(manifest)))
     log.info({ task: directory, uploadedBytes, files: files.length }, 'snapshot made')
-    await this.deleteOld(stored)
+    await this.deleteOld(stored, position.purgeId)
   }
 
   /**
-   * Deletes all but the newest `KEPT` snapshots, and the objects in `stored` that the remaining snapshots do not use.
-   * `stored` lists the objects that existed before the current upload.
+   * Deletes all but the newest `KEPT` snapshots of a purge, and the objects in `stored` that the remaining ones do not
+   * use. `stored` lists the objects that existed before the current upload.
    */
-  private async deleteOld(stored: ReadonlySet<string>): Promise<void> {
+  private async deleteOld(stored: ReadonlySet<string>, purgeId: string | undefined): Promise<void> {
     const { storage, directory } = this.options
     const names = await this.manifests()
-    const kept = await Promise.all(names.slice(0, KEPT).map((name) => this.manifest(name)))
-    if (kept.includes(null)) return
+    const newest = await Promise.all(names.slice(0, KEPT).map((name) => this.manifest(name)))
+    if (newest.includes(null)) return
+    const kept = newest.map((manifest) => (manifest?.position.purgeId === purgeId ? manifest : null))
     const used = new Set(
       kept.flatMap((manifest) => (manifest?.files ?? []).map(({ hash }) => `${directory}/files/${hash}`)),
     )
     this.signal.throwIfAborted()
-    await storage.delete(names.slice(KEPT))
+    await storage.delete(names.filter((_, at) => !kept[at]))
     await storage.delete([...stored].filter((name) => !used.has(name)))
+    this.purgeId = purgeId
   }
 
   /** Downloads into a sibling directory, reusing the files of an earlier attempt. */

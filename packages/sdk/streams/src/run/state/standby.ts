@@ -25,6 +25,8 @@ export class Standby {
   recordsToRestore = 0
   /** How many changes the standby has applied. */
   changes = 0
+  /** The ID of the last purge of its state. */
+  purgeId: string | undefined
   readonly id: string
   private readonly deps: StandbyDeps
   private readonly ending = new AbortController()
@@ -58,7 +60,10 @@ export class Standby {
     const { signal } = this.ending
     await using opened = await openTaskState({ ...this.deps, signal })
     for (let isFirst = true; !signal.aborted; isFirst = false) {
+      const { purgeId } = this.deps.erasures
       await this.catchUp(opened.state)
+      await opened.state.purge(purgeId, signal)
+      this.purgeId = purgeId
       if (isFirst) this.deps.completed()
       await this.pause(INTERVAL_MS)
     }

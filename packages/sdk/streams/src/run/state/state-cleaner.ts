@@ -1,6 +1,7 @@
 import { join } from 'node:path'
+import type { MillraceError } from '@millrace/base'
 import type { ClientTimer } from '@millrace/client/internal'
-import { SUFFIX_SEPARATOR, State, type StateDeps } from './state.ts'
+import { removeAuxiliary, SUFFIX_SEPARATOR, State, type StateDeps, type StatePosition } from './state.ts'
 
 /**
  * How long the local state of a task that has moved away is kept. If the task returns within this time, the state is
@@ -9,6 +10,8 @@ import { SUFFIX_SEPARATOR, State, type StateDeps } from './state.ts'
 const UNUSED_MS = 10 * 60_000
 const POLL_INTERVAL_MS = 60_000
 const LEFTOVER_MS = 24 * 3_600_000
+/** Matches the name of the state to which a directory belongs: a task's, or a copy of the global tables. */
+const OWNER = /^(global@\d+|[^@]+)/
 
 interface UnusedState {
   readonly changes: number
@@ -62,6 +65,22 @@ export class StateCleaner {
     this.unused.set(task, { changes, unusedSince: this.deps.world.wallMs() })
   }
 
+  /** Deletes the files that precede a purge, apart from those of a state that is in use. Its user purges that. */
+  async purge(purgeId: string, isUsed: (name: string) => boolean): Promise<void> {
+    const { deps, directory } = this
+    const owners = (await deps.world.disk.list(directory)).map((name) => OWNER.exec(name)?.[0] ?? name)
+    for (const name of new Set(owners))
+      try {
+        if (isUsed(name)) continue
+        const path = join(directory, name)
+        if (await deleteState(deps, path, (position) => position.purgeId !== purgeId)) this.unused.delete(name)
+        await removeAuxiliary(deps.world, path)
+      } catch (error) {
+        // Another worker shares the directory.
+        if ((error as MillraceError).code !== 'DIRECTORY_LOCKED') throw error
+      }
+  }
+
   async close(): Promise<void> {
     this.cleanupTimer.cancel()
     await this.deleting
@@ -95,10 +114,19 @@ async function deleteLeftover(deps: StateDeps, path: string): Promise<void> {
 
 /** Deletes a state directory, unless another worker has it open or has updated it within `unusedMs`. */
 async function deleteUnused(deps: StateDeps, path: string, unusedMs: number): Promise<void> {
+  await deleteState(deps, path, ({ completeAt }) => deps.world.wallMs() - completeAt >= unusedMs)
+}
+
+/** Deletes a state if it is obsolete, and returns whether it is gone. Rejects while another worker has it open. */
+async function deleteState(
+  deps: StateDeps,
+  path: string,
+  isObsolete: (position: StatePosition) => boolean,
+): Promise<boolean> {
   const { world } = deps
   const state = await State.find(deps, path)
-  if (state === null) return
-  const isUsed = world.wallMs() - state.position.completeAt < unusedMs
+  if (state === null) return true
+  const isUsed = !isObsolete(state.position)
   const away = `${path}${SUFFIX_SEPARATOR}deleted-${world.uuid()}`
   try {
     // Rename while holding the database lock. A worker that opens the path afterwards starts with new state.
@@ -113,4 +141,5 @@ async function deleteUnused(deps: StateDeps, path: string, unusedMs: number): Pr
     await state.close()
   }
   await world.disk.remove(away)
+  return !isUsed
 }

@@ -1,4 +1,4 @@
-import { basename } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { errorMessage, type Logger, MillraceError } from '@millrace/base'
 import { sleep } from '@millrace/client/internal'
 import type { StoreChange, StoredValue } from '../../task/store.ts'
@@ -27,11 +27,15 @@ export interface StatePosition {
    * omit this field.
    */
   readonly restores?: RestoreCounts
+  /** The ID of the last purge (see `State.purge`). */
+  readonly purgeId?: string | undefined
   /** When the state was last caught up with its changelogs, in milliseconds since 1970. */
   readonly completeAt: number
 }
 
-type PositionChange = Partial<Omit<StatePosition, 'offsets'> & { readonly offsets: StatePosition['offsets'] | null }>
+type PositionChange = Partial<
+  Omit<StatePosition, 'offsets' | 'purgeId'> & { readonly offsets: StatePosition['offsets'] | null }
+>
 
 const NOTHING: StatePosition = { offsets: {}, changelogs: {}, topicIds: {}, completeAt: 0 }
 /**
@@ -78,7 +82,7 @@ export class State implements AsyncDisposable {
   private writes: number
   private readonly prefixes = new Map<string, Buffer>()
   private isDamaged = false
-  /** Set while the database is closed for a checkpoint. */
+  /** Set while the database is closed for a checkpoint or a purge. */
   private pause: Promise<void> | null = null
   private readonly queries = new Set<Promise<unknown>>()
 
@@ -205,6 +209,7 @@ export class State implements AsyncDisposable {
       topicIds: { ...topicIds, ...position.topicIds },
       begins: { ...begins, ...position.begins },
       restores: { ...this.position.restores, ...position.restores },
+      purgeId: this.position.purgeId,
       completeAt: position.completeAt ?? this.position.completeAt,
     }
     const batch = changes.map(({ store, key, value, timestamp }): DatabaseChange => [
@@ -238,13 +243,31 @@ export class State implements AsyncDisposable {
    * meanwhile, because only then are LevelDB's files consistent. The caller must not read or write the state until this
    * resolves. Interactive queries wait automatically.
    */
-  async checkpoint(directory: string): Promise<void> {
-    this.pause = this.copyTo(directory)
-    try {
-      await this.pause
-    } finally {
-      this.pause = null
-    }
+  checkpoint(directory: string): Promise<void> {
+    return this.whileClosed(() => this.world.disk.copyDatabase(this.path, directory))
+  }
+
+  /**
+   * Removes all deleted values from the disk, unless that was done for this ID. LevelDB has no deadline for them, so
+   * the entries are copied into a new database. The caller must not read or write the state until this resolves.
+   */
+  async purge(purgeId: string | undefined, signal?: AbortSignal): Promise<void> {
+    if (purgeId === undefined || purgeId === this.position.purgeId) return
+    const { world, path } = this
+    const copy = `${path}${SUFFIX_SEPARATOR}purge`
+    const position = { ...this.position, purgeId }
+    await removeAuxiliary(world, path)
+    await this.copyEntries(copy, position, signal)
+    await this.whileClosed(async () => {
+      // The old files go first, so that no crash leaves them beside a state that counts as purged.
+      await removeDirectory(world, path)
+      await world.disk.rename(copy, path)
+    }).catch(async (error: unknown) => {
+      await this.database.close()
+      throw stateError(path, 'purged', error, true)
+    })
+    this.position = position
+    this.writes = await countWrites(this.database)
   }
 
   async close(): Promise<void> {
@@ -263,13 +286,36 @@ export class State implements AsyncDisposable {
     await this.close()
   }
 
-  private async copyTo(directory: string): Promise<void> {
-    await Promise.allSettled(this.queries)
-    await this.database.close()
+  private async whileClosed(run: () => Promise<void>): Promise<void> {
+    const closeAndRun = async (): Promise<void> => {
+      await Promise.allSettled(this.queries)
+      await this.database.close()
+      try {
+        await run()
+      } finally {
+        await this.reopen()
+      }
+    }
+    await (this.pause = closeAndRun()).finally(() => (this.pause = null))
+  }
+
+  private async copyEntries(directory: string, position: StatePosition, signal?: AbortSignal): Promise<void> {
+    const read = async (range: KeyRange): Promise<{ key: Buffer; value: Buffer }[]> =>
+      (await this.query(() => this.database.entries(range))).map(([key, value]) => ({ key, value }))
+    const copy = await this.world.disk.openDatabase(directory)
+    let writes = 0
+    const write = (changes: readonly DatabaseChange[]): Promise<void> =>
+      copy.write([...changes, ...linkWrite(++writes)]).catch((error: unknown) => {
+        throw stateError(directory, 'written', error)
+      })
     try {
-      await this.world.disk.copyDatabase(this.path, directory)
+      for await (const page of paginate(read, { gte: Buffer.of(1), limit: PAGE_SIZE })) {
+        signal?.throwIfAborted()
+        await write(page.map(({ key, value }) => [key, value]))
+      }
+      await write([[POSITION, Buffer.from(JSON.stringify(position))]])
     } finally {
-      await this.reopen()
+      await copy.close()
     }
   }
 
@@ -323,6 +369,19 @@ export class State implements AsyncDisposable {
     if (prefix === undefined) this.prefixes.set(store, (prefix = Buffer.from(`${store}\0`)))
     return prefix
   }
+}
+
+/** Deletes the auxiliary directories of a state, such as the copies for snapshots that a crash has left. */
+export async function removeAuxiliary(world: World, path: string): Promise<void> {
+  for (const name of await world.disk.list(dirname(path)))
+    if (name.startsWith(basename(path) + SUFFIX_SEPARATOR)) await removeDirectory(world, join(dirname(path), name))
+}
+
+/** Renames a directory before it deletes it, so that nobody can take a part of its files for the whole. */
+async function removeDirectory(world: World, path: string): Promise<void> {
+  const away = `${path}${SUFFIX_SEPARATOR}deleted-${world.uuid()}`
+  await world.disk.rename(path, away)
+  await world.disk.remove(away)
 }
 
 /** All entries of a range, in pages of `limit`. The last page is shorter, and can be empty. */

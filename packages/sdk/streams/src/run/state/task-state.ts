@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import type { Client } from '@millrace/client'
+import type { WorkerErasures } from '../erasure/worker-erasures.ts'
 import { restoreCounts, predatesRestore } from '../resume/restore-counts.ts'
 import { describeLogs, inputTopics, type TaskScope } from '../input/logs.ts'
 import type { RunSettings } from '../options.ts'
@@ -12,6 +13,7 @@ export interface TaskStateDeps extends TaskScope {
   readonly world: World
   readonly client: Client
   readonly settings: RunSettings
+  readonly erasures: Pick<WorkerErasures, 'purgeId'>
   readonly id: string
   readonly signal: AbortSignal
 }
@@ -54,6 +56,12 @@ export async function openTaskState(deps: TaskStateDeps): Promise<TaskState> {
     await state.discard()
     state = await open()
   }
+  // An empty state is purged at no cost, and then gets only what the erasure has left in its changelogs.
+  if (state.position.completeAt === 0)
+    await state.purge(deps.erasures.purgeId).catch(async (error: unknown) => {
+      await state.close()
+      throw error
+    })
   // The restore counts are persisted with the next write.
   state.position = { ...state.position, restores }
   return {

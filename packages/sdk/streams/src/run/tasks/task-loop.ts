@@ -1,5 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
 import { type SubTopology, writerTasks } from '../../graph/topology.ts'
+import type { ErasedKeys } from '../../task/erased-keys.ts'
 import { isForeign } from '../../task/merged-watermark.ts'
 import { preparation } from '../../task/source.ts'
 import type { OutputRecord, TaskHost } from '../../task/task-options.ts'
@@ -167,6 +168,15 @@ export class TaskLoop implements Disposable {
       if (this.isDue || this.task.pending.isFull) await this.commit()
     }
     this.progress = { ...this.progress, unchecked: [] }
+    return true
+  }
+
+  /** Deletes keys from a step, and commits. Returns false if the task has to stop first. */
+  async erase(step: string, keys: ErasedKeys): Promise<boolean> {
+    this.task.erase(step, keys)
+    await this.runJobsUntil(() => !this.task.jobs.isBlocking)
+    if (this.deps.ending.aborted) return false
+    await this.commit()
     return true
   }
 

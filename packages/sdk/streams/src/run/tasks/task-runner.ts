@@ -11,6 +11,8 @@ import { readStopMark, sleep } from '@millrace/client/internal'
 import type { SourceNode } from '../../graph/node.ts'
 import { readsTopic, type SubTopology, taskId } from '../../graph/topology.ts'
 import type { Members } from '../assignment/members.ts'
+import { eraseFromTask } from '../erasure/task-erasure.ts'
+import type { WorkerErasures } from '../erasure/worker-erasures.ts'
 import type { InputWatch } from '../input/input-watch.ts'
 import { AtLeastOnce, type Batching, type Commit, ExactlyOnce, type Outputs } from '../commit/outputs.ts'
 import { markStop, type OwnOffsets } from '../commit/stop-mark.ts'
@@ -25,7 +27,7 @@ import { lostTombstones, uncheckedTopics } from '../state/lost-tombstones.ts'
 import { abridge, isTooLong } from '../resume/offset-metadata.ts'
 import { processedRecord } from '../resume/processed-offsets.ts'
 import { offsetsToCommit, type Progress } from '../resume/progress.ts'
-import { isComplete, restore } from '../state/restore.ts'
+import { isComplete, restore, type RestoreContext } from '../state/restore.ts'
 import type { Resumption } from '../resume/resume.ts'
 import { readResumeFacts } from '../resume/resume-facts.ts'
 import { seedTables } from '../state/seed.ts'
@@ -56,6 +58,7 @@ export interface RunnerDeps extends TaskDeps, Versions, TaskScope {
   readonly share: () => NonNullable<LoopDeps['shared']>
   readonly group: WorkGroup
   readonly watch: InputWatch
+  readonly erasures: WorkerErasures
   /** Resolves when nothing else in this process uses the state of the task. */
   readonly ready: Promise<void>
   /**
@@ -84,7 +87,7 @@ export class TaskRunner {
   status: TaskStatus
   readonly subTopology: SubTopology
   /** The task's state and loop, or null while it is not running. */
-  running: { readonly state: State; readonly loop: TaskLoop } | null = null
+  running: (Pick<TaskState, 'state' | 'snapshots'> & { readonly loop: TaskLoop }) | null = null
   /** How many changes the state has applied. */
   private lastChanges = 0
   /** The revision of the placements with which the current attempt began. */
@@ -215,6 +218,7 @@ export class TaskRunner {
     try {
       // Fence the previous owner first, so that it cannot change the offsets and changelogs that are read next.
       await outputs.begin()
+      await this.deps.erasures.refresh()
       await using opened = await openTaskState({ ...this.deps, id, signal: this.ending.signal })
       this.state = opened.state
       await this.runWith(opened, outputs, batching.maxBatchBytes)
@@ -300,10 +304,40 @@ export class TaskRunner {
     }
   }
 
+  private restore(context: Omit<RestoreContext, 'signal' | 'progress'>, { offsets }: Resumption): Promise<void> {
+    const { world, settings } = this.deps
+    const { signal } = this.ending
+    const logProgress = restoreLogger({ world, log: settings.log }, this.status.id, 'records')
+    return restore({
+      ...context,
+      signal,
+      readMerged: (topic) => {
+        const position = offsets.find((input) => input.topic === topic && input.merged !== undefined)
+        return position && readProcessed(this.deps, position, signal)
+      },
+      progress: (recordsToRestore) => {
+        this.status = { ...this.status, state: 'restoring', recordsToRestore }
+        logProgress(recordsToRestore)
+      },
+    })
+  }
+
+  /** Applies the erasures that the task has not reported yet. Returns false if it has to stop first. */
+  private async erase(loop: TaskLoop, state: State): Promise<boolean> {
+    const { erasures } = this.deps
+    for (const [id, request] of erasures.pending(this.id)) {
+      const remains = await eraseFromTask({ ...this.deps, loop, state }, request)
+      if (remains === null) return false
+      await erasures.reportDeletion(id, this.id, remains)
+    }
+    return true
+  }
+
   private async runWith({ state, snapshots }: TaskState, given: Outputs, batchBytes: number): Promise<void> {
     const { world, client, topology, subTopology, partition, settings, version, history, placements } = this.deps
     const { signal } = this.ending
     const { log, onOutOfRange } = settings
+    const { purgeId } = this.deps.erasures
     const isTransactional = settings.guarantee === 'exactlyOnce'
     const task = { world, client, topology, subTopology, partition, state, placements }
     const { gracePeriods, committed } = await checkTask(this.deps, (other) => this.fence(other))
@@ -327,20 +361,9 @@ export class TaskRunner {
     if (found.unclaimed.length > 0) await this.claim(found, outputs)
     const offsets = new Map(found.offsets.map(({ topic, offset }) => [topic, offset]))
     const restoreContext = { ...task, logs: facts.logs, isTransactional, offsets, storeStarts: found.storeStarts }
-    const logProgress = restoreLogger({ world, log }, this.status.id, 'records')
-    await restore({
-      ...restoreContext,
-      signal,
-      readMerged: (topic) => {
-        const position = found.offsets.find((input) => input.topic === topic && input.merged !== undefined)
-        return position && readProcessed(this.deps, position, signal)
-      },
-      progress: (recordsToRestore) => {
-        this.status = { ...this.status, state: 'restoring', recordsToRestore }
-        logProgress(recordsToRestore)
-      },
-    })
+    await this.restore(restoreContext, found)
     const storeStarts = await seedTables({ ...restoreContext, outputs, progress: found, signal })
+    await state.purge(purgeId, signal)
     const progress = { ...found, startOffsets: startOffsetsById(subTopology, storeStarts) }
     this.own = { owns, start: offsetsToCommit(subTopology, progress, world.wallMs()) }
     // A task whose last commit is missing must commit its starting offsets before it processes anything, in two cases:
@@ -352,7 +375,7 @@ export class TaskRunner {
     const mustCommit = (!isTransactional && found.states !== null) || found.offsets.some(({ offset }) => offset > 0)
     if (mustCommit && found.isCommitMissing === true) await this.commitOffsets(outputs, progress)
     const ending = AbortSignal.any([signal, this.restarting.signal])
-    void snapshots?.begin()
+    void snapshots?.begin(state.position.purgeId)
     const hasAll = (): Promise<boolean> => isComplete({ ...restoreContext, storeStarts })
     const saveState = async (): Promise<void> => {
       if (snapshots?.isDue === true && !signal.aborted) await snapshots.take(state, hasAll)
@@ -374,8 +397,9 @@ export class TaskRunner {
       ending,
       dropped,
     })
+    if (!(await this.erase(loop, state))) return
     this.status = { id: this.status.id, state: 'running', recordsToRestore: 0, error: null }
-    this.running = { state, loop }
+    this.running = { state, snapshots, loop }
     const isChecked = await loop.add(lostTombstones({ ...task, progress, settings }))
     // Store the new topic IDs last, so that a recreated topic is detected again if the task crashes before this point.
     if (isChecked) await state.write([], { topicIds: found.topicIds, offsets: Object.fromEntries(offsets) })
