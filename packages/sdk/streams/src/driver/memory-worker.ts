@@ -1,6 +1,9 @@
 import { getOrInsert } from '@millrace/base'
 import { type ConsumedRecord, partitionOfKey } from '@millrace/client'
+import { describe } from '../graph/describe.ts'
+import { ErasureScope, type ErasureTarget } from '../graph/erasure-scope.ts'
 import { type SubTopology, type Topology, writerTasks, readsTopic } from '../graph/topology.ts'
+import type { ErasedKeys } from '../task/erased-keys.ts'
 import { markerHeaders } from '../task/event-time.ts'
 import { scanInMemory } from '../task/key-scan.ts'
 import { latin1 } from '../task/keys.ts'
@@ -97,6 +100,19 @@ export class MemoryWorker {
       running.task = this.createTask(running)
     }
     this.begin()
+  }
+
+  /** Deletes keys from the state, in the order in which workers do. */
+  async erase(target: ErasureTarget, keys: ErasedKeys): Promise<void> {
+    const scope = new ErasureScope(describe(this.options.topology), target)
+    for (const { name } of scope.covered.toSorted((a, b) => scope.stageOf(a) - scope.stageOf(b)))
+      for (const { subTopology, task } of this.tasks) {
+        if (!subTopology.steps.some((step) => step.name === name)) continue
+        task.erase(name, keys)
+        task.advance(this.now)
+        this.run()
+        await this.settled()
+      }
   }
 
   /** The committed entries of a store in all partitions. */

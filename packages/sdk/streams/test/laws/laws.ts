@@ -4,8 +4,14 @@ import { json, text } from '@millrace/client'
 import { inspect } from 'node:util'
 import { type Description, describe } from '../../src/graph/describe.ts'
 import { bypassDetours } from '../../src/graph/detours.ts'
+import { ErasureScope } from '../../src/graph/erasure-scope.ts'
+import type { Node } from '../../src/graph/node.ts'
+import type { Topology } from '../../src/graph/topology.ts'
 import { type App, collect, streams } from '../../src/index.ts'
-import { chunkFormat } from '../../src/task/lists.ts'
+import { ErasedKeys } from '../../src/task/erased-keys.ts'
+import { type Chunk, chunkFormat } from '../../src/task/lists.ts'
+import { withSortedKeys } from '../../src/task/sorted-keys.ts'
+import type { StoreSpec } from '../../src/task/store.ts'
 import { drawProgram } from './operators.ts'
 import type { Flow, InputTopic, Program, Value } from './program.ts'
 import { type Arrival, DAY_MS, drawInput, KEYS, LONG, type Result, Run, START } from './run.ts'
@@ -126,6 +132,22 @@ function* wrongDuplicates(run: Run, { name, inputs, distinctMs }: Flow): Generat
   for (const row of passed) if (twins(row) > 1) yield `${name}: ${row.value?.id} passes with its twin`
   for (const row of events(inputs[0]?.name))
     if (twins(row) === 0 && !late.has(row.value?.id)) yield `${name}: ${row.value?.id} is dropped without a twin`
+}
+
+/** Returns the record keys of a store's entries or timers. */
+function storedKeys({ worker }: Run, { name, keys, value: format, timerKey }: StoreSpec): unknown[] {
+  return worker.entries(name).flatMap(([key, { value }]) => {
+    if (timerKey === undefined)
+      return [keys.recordKey(keys.decode(Buffer.from(key, 'latin1'), { topic: name, part: 'key' }))]
+    const { items } = format.decode(value, { topic: name, part: 'value' }) as Chunk<unknown>
+    return items.map((item) => item.value && timerKey(item.value))
+  })
+}
+
+/** Whether the results for a key can depend on the records of other keys. */
+function hasOtherKeys({ nodes }: Flow, topology: Topology): boolean {
+  const isOfOthers = (node: Node): boolean => node.kind === 'step' && ['lookup', 'subscribe'].includes(node.type)
+  return topology.nodes.some((node) => nodes.includes(node.name) && isOfOthers(node))
 }
 
 /** Rewrites one side of a join as releases before 0.3 stored it: with mark 1 for matched and for closed records. */
@@ -304,6 +326,55 @@ export const LAWS: Readonly<Record<string, Law>> = {
     const input = drawInput(program, { length: 25 })
     const restarted = await new Run(program, { restarts: true }).finish(input)
     yield* compare(exactFlows(program), await new Run(program, CACHED).finish(input), restarted)
+  },
+
+  async *'an erased key leaves nothing, and the other keys stay as they are'(program) {
+    const { random, app } = program
+    const erased = random.pick(['a', 'bb', 'ccc', 'é'])
+    const isPrefix = random.chance(0.3)
+    const given = {
+      keys: isPrefix ? [] : [Buffer.from(erased)],
+      prefixes: isPrefix ? [Buffer.from(erased[0] ?? '')] : [],
+    }
+    const target = { topics: program.topics.map(({ name }) => name) }
+    const input = drawInput(program, { ...UNTIDY, length: 50 })
+    const [before, after] = [input.slice(0, 30), input.slice(30).filter(({ key }) => key !== erased)]
+    const run = await new Run(program, { cacheBytes: random.pick([0, 1 << 24]) }).send(before)
+    const [scope, topology] = [new ErasureScope(app.describe('json'), target), withSortedKeys(app.topology())]
+    const isCovered = (node: string): boolean => scope.covered.some(({ name }) => name === node)
+    const stores = topology.parts.flatMap(({ steps }) =>
+      steps.flatMap((step) => (isCovered(step.name) ? step.stores : [])),
+    )
+    await run.worker.erase(target, new ErasedKeys(given, []))
+    for (const store of stores) if (storedKeys(run, store).includes(erased)) yield `${store.name} keeps the key`
+    const isErased = ({ name }: Flow): boolean => isCovered(`write out-${name}`)
+    const ofKey = ({ name }: Flow): number => run.read(`out-${name}`).filter(({ key }) => key === erased).length
+    for (const { name } of program.tables.filter(isErased))
+      if (run.rows(`out-${name}`).some((row) => row.startsWith(`${erased}: `))) yield `${name} gets no tombstone`
+    const counts = new Map(program.flows.filter(isErased).map((flow) => [flow, ofKey(flow)]))
+    await run.finish(after)
+    for (const { message } of run.errors) yield `a valid record fails: ${message}`
+    // A flow with another key upstream can get the key anew, and can have results that the erased key has been part of.
+    const isApart = (flow: Flow): boolean =>
+      isErased(flow) && flow.inputs.every(isApart) && !hasOtherKeys(flow, topology)
+    const whole = await new Run(program).finish([...before, ...after])
+    yield* compare(exactFlows(program).filter(isApart), whole, run, erased)
+    for (const [flow, count] of counts)
+      if (isApart(flow) && ofKey(flow) > count) yield `${flow.name} has a result of the key`
+    // A table that follows from the rows of its inputs is as if they had been deleted.
+    const { now } = before.at(-1) as Arrival
+    const deletions = program.topics.map((topic) => ({
+      topic,
+      key: erased,
+      value: null,
+      timestamp: now,
+      now,
+      header: 0,
+    }))
+    const deleted = await new Run(program).finish([...before, ...deletions, ...after])
+    for (const { name, isRacy, hasHistory } of program.tables)
+      if (!isRacy && (!hasHistory || program.streams.length === 0))
+        yield* differences(name, deleted.rows(`out-${name}`), run.rows(`out-${name}`))
   },
 
   async *'a value keeps its type in the state'(program) {
