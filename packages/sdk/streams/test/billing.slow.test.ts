@@ -1,6 +1,7 @@
 import { json } from '@millrace/client'
 import { planReset, resetApplication, type RunOptions } from '@millrace/streams'
 import { expect, it } from 'vitest'
+import { erase, searchNodes } from '../../../cli/test/erased-files.ts'
 import { app, type Usage } from '../examples/billing.ts'
 import { Random } from './model/random.ts'
 import { startCluster, startWorker, stateFolder } from './run/workers.ts'
@@ -24,7 +25,7 @@ function invoicesOf(events: readonly Usage[]): Map<string, unknown> {
   return invoices
 }
 
-it('bills by calendar month from doubled and late events, and reprocesses a month', async () => {
+it('bills by calendar month from doubled and late events, reprocesses a month and erases a tenant', async () => {
   const random = new Random(1)
   const times = Array.from({ length: 600 }, () => FEBRUARY + random.int(0, (MAY - FEBRUARY) / 1000 - 1) * 1000)
   const events = [...times, MARCH - 1, MARCH, APRIL - 1, APRIL].map((time, at) => ({
@@ -39,6 +40,7 @@ it('bills by calendar month from doubled and late events, and reprocesses a mont
   const arrivals = events
     .flatMap((value) =>
       [0, 2, 30].slice(0, random.int(1, 3)).map((days) => ({
+        key: value.tenant,
         value,
         timestamp: Date.parse(value.at) + random.int(0, Math.max(2, days) * DAY),
         partition: random.int(0, 2),
@@ -80,10 +82,40 @@ it('bills by calendar month from doubled and late events, and reprocesses a mont
 
   // An event of April that arrives after the invoice is set aside. Reprocessing the month includes it.
   const missed = { ...(events[0] as (typeof events)[0]), id: 1n, at: new Date(MAY - DAY).toISOString() }
-  await send([{ value: missed, timestamp: MAY + 40 * DAY, partition: 0 }])
+  await send([{ key: missed.tenant, value: missed, timestamp: MAY + 40 * DAY, partition: 0 }])
   expect(await bill()).toEqual([])
   expect(await unbilled()).toMatchObject([{ tenant: missed.tenant, month: '2025-04', events: 1 }])
   await resetApplication(cluster.client, await planReset(cluster.client, 'billing'))
   expectInvoices(await bill({ from: APRIL }), [...events.filter(({ at }) => Date.parse(at) >= APRIL), missed])
   expect(await unbilled()).toEqual([])
+
+  // Two tenants have usage in an open month. One is erased while the worker runs, and the other gets its invoice.
+  const now = Date.parse('2025-09-15T00:00Z')
+  const open = ['acme', 'globex'].map((tenant) => ({ ...missed, id: 2n, tenant, at: new Date(now).toISOString() }))
+  await send(open.map((value) => ({ key: value.tenant, value, timestamp: now, partition: 0 })))
+  const invoices = async () => (await cluster.records('invoices')).filter(({ value }) => value !== null)
+  const others = (await invoices()).filter(({ key }) => !key?.startsWith('acme/'))
+  const stateDir = await stateFolder()
+  await using worker = await startWorker(cluster, app, { stateDir, clock: { now: () => now } })
+  const named = ['usage', 'invoices', 'unbilled'].flatMap((topic) => ['--topic', topic])
+  const receipts = await erase(
+    cluster,
+    '--application',
+    'billing',
+    '--step',
+    'events',
+    ...named,
+    '--key',
+    'acme',
+    '--prefix',
+    'acme/',
+  )
+  expect(receipts.at(-1)).toMatchObject({ steps: ['events', 'months', 'missed'], uncovered: { steps: [], topics: [] } })
+  expect(await worker.store('months').get('acme')).toBeUndefined()
+  expect(await worker.store('months').get('globex')).toMatchObject({ events: 1 })
+  expect(await invoices()).toEqual(others)
+  expect(await searchNodes(cluster, [1], { text: '"tenant":"acme"' })).toEqual([])
+  await worker.close()
+  seen = (await cluster.records('invoices')).length
+  expect((await bill()).map(([key]) => key)).toEqual(['globex/2025-09'])
 })

@@ -1,0 +1,144 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { json, text } from '@millrace/client'
+import { type App, collect, count, type RunOptions, streams, type Worker } from '@millrace/streams'
+import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
+import { expect, onTestFinished, test } from 'vitest'
+import { filesWith } from '../../../../test-e2e/src/features/erasure/files.ts'
+import { connectTo, jsonLines, run } from '../command.ts'
+import { erase, ERASED, KEPT, searchNodes, WAIT } from '../erased-files.ts'
+
+const COMPACTED = { partitions: 2, configs: { 'cleanup.policy': 'compact' } }
+const FEW = { 'offsets.topic.num.partitions': '1', 'transaction.state.log.num.partitions': '1' }
+
+async function start(options: TestClusterOptions) {
+  const directory = await mkdtemp(join(tmpdir(), 'millrace-erase-'))
+  const cluster = await createTestCluster({ ...options, properties: FEW })
+  const workers: Worker[] = []
+  onTestFinished(async () => {
+    await Promise.all(workers.map((worker) => worker.close()))
+    await cluster.close()
+    await rm(directory, { recursive: true, force: true })
+  })
+  const startWorker = async (app: App, name: string, more: Partial<RunOptions> = {}): Promise<Worker> => {
+    const worker = await app.run({ ...cluster.connection, stateDir: join(directory, name), ...more })
+    workers.push(worker)
+    return worker
+  }
+  return { cluster, directory, startWorker }
+}
+
+async function rows(cluster: TestCluster, topic: string): Promise<Record<string, unknown>> {
+  const latest = new Map((await cluster.records(topic)).map(({ key, value }) => [key, value]))
+  return Object.fromEntries([...latest].filter(([, value]) => value !== null))
+}
+
+test('a key leaves the stores, files, snapshots and topics of workers with the standard ACLs', async () => {
+  const topics = { people: COMPACTED, nicknames: {}, visits: { partitions: 2 }, seen: {}, log: {}, cards: COMPACTED }
+  const { cluster, directory, startWorker } = await start({ secured: true, topics })
+  const { connection } = await cluster.addApplication({
+    kind: 'streams',
+    name: 'shop',
+    topics: ['visits'],
+    tables: ['people', 'nicknames'],
+    outputs: ['seen', 'log', 'cards'],
+  })
+  const app = streams('shop')
+  const nicknames = app.globalTable('nicknames', { value: text })
+  const visits = app.stream('visits', { value: text }).distinct('once', (id) => id, { within: '1h' })
+  const names = { names: collect((name: string) => name) }
+  visits.window({ tumbling: '1d', late: '1d' }).aggregate('days', names, { emit: 'onChange' }).to('seen', json())
+  visits
+    .join('nickname', nicknames, { key: (_, { key }) => key }, (_, name) => name)
+    .to('log', text, { tombstones: 'skip' })
+  app.table('people', { value: text }).to('cards')
+  const people = [
+    { key: 'ada', value: ERASED },
+    { key: 'adam', value: KEPT },
+  ]
+  for (const topic of ['people', 'nicknames', 'visits']) await cluster.send(topic, people)
+  const options = { ...connection, standbys: 1, snapshots: { to: join(directory, 'snapshots'), every: '1s' } } as const
+  await (
+    await startWorker(app, 'stopped', { ...options, until: 'end' })
+  ).finished
+  for (const name of ['first', 'second']) await startWorker(app, name, options)
+  const found = (name: string, value = ERASED): string[] => filesWith(value, [join(directory, name)])
+  for (const name of ['first', 'second', 'stopped', 'snapshots'])
+    await expect.poll(() => found(name), WAIT).not.toEqual([])
+
+  const named = ['people', 'nicknames', 'visits'].flatMap((topic) => ['--topic', topic])
+  const receipts = await erase(cluster, ...named, '--key', 'ada', '--application', 'shop')
+  expect(receipts.at(-1)).toMatchObject({
+    steps: ['once', 'days', 'people', 'nicknames'],
+    outputs: ['seen', 'log', 'cards'],
+    workers: 2,
+    uncovered: { steps: [], topics: [] },
+  })
+  expect(['first', 'second', 'snapshots'].flatMap((name) => found(name))).toEqual([])
+  expect(await searchNodes(cluster, [1])).toEqual([])
+  expect(await searchNodes(cluster, [1], { text: Buffer.from('ada').toString('base64') + '"' })).toEqual([])
+  for (const topic of ['seen', 'cards'])
+    expect((await cluster.records(topic)).filter(({ key }) => key === 'ada')).toContainEqual(
+      expect.objectContaining({ value: null }),
+    )
+  expect(await cluster.records('log')).toMatchObject([{ key: 'adam', value: KEPT }])
+
+  await startWorker(app, 'stopped', options)
+  await expect.poll(() => found('stopped'), WAIT).toEqual([])
+  await expect.poll(() => found('snapshots', KEPT), WAIT).not.toEqual([])
+  // The key can be used again, and the other key has kept its ID and its window.
+  await cluster.send('visits', [
+    { key: 'adam', value: KEPT },
+    { key: 'adam', value: 'again' },
+    { key: 'ada', value: 'new' },
+  ])
+  const seen = async () => Object.values(await rows(cluster, 'seen')).map((value) => JSON.parse(String(value)).names)
+  await expect.poll(async () => new Set(await seen()), WAIT).toEqual(new Set([[KEPT, 'again'], ['new']]))
+})
+
+test('an equal key of something else stays, and a step behind keyBy is erased once it is named', async () => {
+  const { cluster, startWorker } = await start({ topics: { orders: { partitions: 2 }, people: COMPACTED } })
+  const app = streams('shop')
+  type Order = { buyer: number; name: string }
+  const orders = app.stream('orders', { value: json<Order>() })
+  orders.aggregate('versions', { n: count() }).to('versions')
+  const byBuyer = orders.keyBy(({ buyer }) => ({ shop: 'x', buyer }), { key: json() })
+  byBuyer.aggregate('names', { all: collect(({ name }: Order) => name) }).to('names')
+  app
+    .table('people', { value: text })
+    .groupBy(() => 'all')
+    .aggregate('total', { n: count() })
+    .to('total')
+  await cluster.send(
+    'people',
+    ['42', '43'].map((key) => ({ key, value: KEPT })),
+  )
+  const records = [
+    { key: '42', value: { buyer: 43, name: KEPT } },
+    { key: '1', value: { buyer: 42, name: ERASED } },
+  ]
+  await cluster.send('orders', records, { value: json() })
+  const worker = await startWorker(app, 'state', { guarantee: 'atLeastOnce' })
+  await expect.poll(() => rows(cluster, 'total'), WAIT).toEqual({ all: '{"n":2}' })
+  const command = (...args: string[]) => run(['erase', '--yes', ...args, ...connectTo(cluster)])
+  const failure = (message: string) => ({ code: 1, stderr: expect.stringContaining(message) as string })
+  const shop = ['--key', '42', '--application', 'shop']
+  expect(await command(...shop, '--step', 'total')).toMatchObject(failure('computed from the rows of another table'))
+  expect(await command(...shop, '--step', 'versions')).toMatchObject(failure('has the keys of the topic orders'))
+  expect(await command(...shop, '--step', 'name')).toMatchObject(failure('It has versions, names, people'))
+  expect(await command(...shop, '--topic', 'total')).toMatchObject(failure('reads none of the topics'))
+  expect((await command('--topic', 'people', '--key', '7')).stderr).toContain('add --application shop')
+
+  expect(jsonLines(await command(...shop, '--topic', 'people', '--json')).at(-1)).toMatchObject({
+    steps: ['people'],
+    uncovered: { steps: ['total'], topics: ['shop-total-repartition', 'total'] },
+  })
+  await expect.poll(() => rows(cluster, 'total'), WAIT).toEqual({ all: '{"n":1}' })
+  expect(await worker.store('versions').get('42')).toEqual({ n: 1 })
+
+  await erase(cluster, '--topic', 'orders', '--key', '1')
+  await erase(cluster, '--application', 'shop', '--step', 'names', '--key', '{"buyer": 42, "shop": "x"}')
+  expect(await searchNodes(cluster, [1])).toEqual([])
+  expect(Object.keys(await rows(cluster, 'names'))).toEqual(['{"shop":"x","buyer":43}'])
+})
