@@ -777,6 +777,8 @@ export interface ErasureSelection {
   readonly prefixes?: readonly Data[];
   readonly keyHeader?: string;
   readonly headers?: Readonly<Record<string, string>>;
+  readonly keySuffixBytes?: number;
+  readonly before?: readonly number[];
 }
 
 export interface ErasureStatus {

@@ -118,6 +118,8 @@ export interface EmitOptions<E extends Emit = Emit> {
   readonly emit: E;
 }
 
+export declare function eraseState(client: Client, plan: StateErasurePlan, options?: StateErasureOptions): Promise<StateErasure>;
+
 export interface ExpiringState<T> {
   readonly format: Format<T>;
   readonly ttl: Duration;
@@ -198,6 +200,8 @@ export type Partitioner = 'murmur2' | 'crc32' | 'fnv1a' | 'kafkajs-legacy' | 'cu
 
 export declare function planReset(client: Client, application: string): Promise<ResetPlan>;
 
+export declare function planStateErasure(client: Client, application: string, request: StateErasureRequest): Promise<StateErasurePlan>;
+
 export interface PredictOptions extends AsyncOptions {
   readonly maxBatch?: number;
   readonly maxWait?: Duration;
@@ -227,6 +231,8 @@ export interface ProcessOptions<K, V, R, S, O> {
   onRecord(value: V, context: ProcessContext<K, S, O>): Iterable<R> | void;
   onTimer?(name: string, context: ProcessContext<K, S, O>): Iterable<R> | void;
 }
+
+export declare function purgeState(client: Client, plan: StateErasurePlan, options?: StateErasureOptions): Promise<number>;
 
 export interface QueryOptions {
   readonly host: string;
@@ -294,6 +300,32 @@ export interface SnapshotStorage {
   get(name: string): Promise<Uint8Array | null>;
   list(directory: string): Promise<readonly string[]>;
   delete(names: readonly string[]): Promise<void>;
+}
+
+export interface StateErasure {
+  readonly erasureIds: readonly string[];
+  readonly deadLetterTopics: readonly string[];
+  readonly withoutTombstones: readonly string[];
+}
+
+export interface StateErasureOptions {
+  readonly onWait?: (reason: string) => void;
+  readonly signal?: AbortSignal;
+}
+
+export interface StateErasurePlan {
+  readonly application: string;
+  readonly request: StateErasureRequest;
+  readonly steps: readonly string[];
+  readonly repartitionTopics: readonly string[];
+  readonly outputs: readonly string[];
+  readonly uncovered: {
+    readonly steps: readonly string[];
+    readonly topics: readonly string[];
+  };
+}
+
+export interface StateErasureRequest extends ErasureTarget, KeyBytes {
 }
 
 export interface StateOptions {
@@ -554,6 +586,11 @@ type Detour = unknown;
 
 type Emit = 'onChange' | 'onClose';
 
+interface ErasureTarget {
+  readonly topics: readonly string[];
+  readonly steps?: readonly string[];
+}
+
 type Flat<T> = {
   [Name in keyof T]: T[Name];
 };
@@ -565,6 +602,11 @@ type IfGrowing<W, E> = [W, E] extends [{
 type Input = unknown;
 
 type JoinKind = 'inner' | 'left' | 'outer';
+
+interface KeyBytes {
+  readonly keys: readonly Uint8Array[];
+  readonly prefixes: readonly Uint8Array[];
+}
 
 interface KeyFunction {
   readonly partitions: number;

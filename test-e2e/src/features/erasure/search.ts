@@ -5,8 +5,14 @@ import { pathToFileURL } from 'node:url'
 import { type Client, createClient, text } from '@millrace/client'
 import { range } from '../../harness/batches.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
-import { FEW_INTERNAL_PARTITIONS, prepareCluster, replicatedOn } from '../../harness/cluster/local-cluster.ts'
+import {
+  FEW_INTERNAL_PARTITIONS,
+  type LocalCluster,
+  prepareCluster,
+  replicatedOn,
+} from '../../harness/cluster/local-cluster.ts'
 import { cleanAtSignal } from '../../harness/program.ts'
+import { APPLICATION, startWorkers } from './application.ts'
 import { erase, millrace } from './command.ts'
 import { filesWith } from './files.ts'
 
@@ -19,6 +25,21 @@ const CONFIGS = {
   tiered: { 'remote.storage.enable': 'true', 'local.retention.ms': '1' },
 }
 const TOPICS = Object.keys(CONFIGS)
+const RECORDS_PER_TOPIC = 1000
+const KINDS_OF_FILE = [
+  'journal-',
+  'plain-',
+  'compacted-',
+  'remote-log-cache',
+  '.pack',
+  'days-changelog',
+  'moved-repartition',
+  'copy-',
+  '.ldb',
+  'first',
+  'second',
+  'snapshots',
+]
 const SETTINGS = [
   ...replicatedOn(3),
   ...FEW_INTERNAL_PARTITIONS,
@@ -29,7 +50,7 @@ const SETTINGS = [
   'backup.interval.ms=2000',
 ]
 
-/** Erases one person from three nodes and a bucket in `directory`, and searches all files, also after a restore. */
+/** Erases one person from three nodes, two workers and a bucket in `directory`, and searches all files, also after a restore. */
 export async function searchAfterErasure(
   directory: string,
   { isRecovering }: { isRecovering: boolean },
@@ -44,13 +65,20 @@ export async function searchAfterErasure(
   const disks = cluster.nodes.map(({ data }) => data)
   await using client = createClient({ bootstrap: cluster.bootstrap })
   await fill(client)
+  const workerFiles = join(directory, 'workers')
+  await using workers = await startWorkers(cluster.bootstrap, workerFiles)
+  const keptState = await waitFor('the workers to process all records', WAIT_MS, async () => {
+    const entries = await workers.entries().catch(() => [])
+    return entries.length === 2 * RECORDS_PER_TOPIC ? entries.filter((entry) => !entry.includes(ERASED)) : null
+  })
+  await waitFor('a snapshot', WAIT_MS, () => filesWith(ERASED, [join(workerFiles, 'snapshots')]).at(0) ?? null)
   await waitFor('the tiered segments to leave the disks', WAIT_MS, () =>
     filesWith(ERASED, disks).some((path) => /tiered-\d\/\d+\.log$/.test(path)) ? null : true,
   )
   const kept = (await readAll(client)).filter((line) => !line.includes(ERASED))
   const { takenAt } = await client.admin.backUpCluster()
-  const before = filesWith(ERASED, [...disks, bucket])
-  for (const kind of ['journal-', 'plain-', 'compacted-', 'remote-log-cache', '.pack'])
+  const before = filesWith(ERASED, [...disks, bucket, workerFiles])
+  for (const kind of KINDS_OF_FILE)
     assert(
       before.some((path) => path.includes(kind)),
       `the search finds the person in no file like ${kind}`,
@@ -59,20 +87,26 @@ export async function searchAfterErasure(
   const olderMetadata = join(directory, 'metadata')
   if (isRecovering) cpSync(join(cluster.node(1).data, METADATA), olderMetadata, { recursive: true })
 
-  say(await erase(cluster.bootstrap, [...TOPICS.flatMap((topic) => ['--topic', topic]), '--prefix', 'ada/']))
+  const named = [...TOPICS.flatMap((topic) => ['--topic', topic]), '--application', APPLICATION]
+  say(await erase(cluster.bootstrap, [...named, '--prefix', 'ada/']))
+  assert.deepEqual(filesWith(ERASED, [workerFiles]), [])
+  const erasures = (await client.admin.describeErasures()).length
   const check = async (reader: Client): Promise<void> => {
     assert.deepEqual(filesWith(ERASED, disks), [])
     assert.deepEqual(await readAll(reader), kept)
-    assert.deepEqual(filesWith(ERASED, disks), [])
+    await using restarted = await startWorkers(cluster.bootstrap, workerFiles)
+    assert.deepEqual(await waitFor('the state', WAIT_MS, () => restarted.entries().catch(() => null)), keptState)
+    assert.deepEqual(filesWith(ERASED, [...disks, workerFiles]), [])
     const objects = filesWith(ERASED, [bucket])
     assert.deepEqual(
       objects.filter((path) => !before.includes(path)),
       [],
     )
     say(
-      `No file of a node has the person, and ${objects.length} earlier objects do. ${kept.length} records are unchanged.`,
+      `No file of a node or worker has the person, and ${objects.length} earlier objects do. ${kept.length} records and ${keptState.length} state entries are unchanged.`,
     )
   }
+  await workers[Symbol.asyncDispose]()
   await check(client)
   await client.admin.backUpCluster()
 
@@ -88,11 +122,17 @@ export async function searchAfterErasure(
   await check(restored)
   await waitFor('the receipts of the restored cluster', WAIT_MS, async () => {
     const finished = (await restored.admin.describeErasures()).filter(({ finishedAt }) => finishedAt !== null)
-    return finished.length === TOPICS.length ? true : null
+    return finished.length === erasures ? true : null
   })
   await check(restored)
 
   say('Letting the earlier restore points expire')
+  await expirePoints(cluster, bucket)
+  await check(restored)
+  return true
+}
+
+async function expirePoints(cluster: LocalCluster, bucket: string): Promise<void> {
   await Promise.all(cluster.nodes.map((node) => node.kill('SIGTERM')))
   for (const node of cluster.nodes)
     node.overrides = () => ['backup.retention.ms=1000', 'remote.log.sweep.interval.ms=1000']
@@ -106,8 +146,6 @@ export async function searchAfterErasure(
     },
     1_000,
   )
-  await check(restored)
-  return true
 }
 
 async function recover({ data, configFile }: { data: string; configFile: string }, metadata: string): Promise<void> {

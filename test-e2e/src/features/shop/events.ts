@@ -2,6 +2,7 @@
 import { seededRandom } from '../../harness/cluster/chance.ts'
 import { ordinaryChanges } from './changes.ts'
 import { DEBUG_BUNDLE } from './debug-bundle.ts'
+import { CUSTOMER_ERASED } from './erasure.ts'
 import type { ShopEvent } from './event.ts'
 import { FAILOVER } from './failover.ts'
 import { MIGRATION } from './migration.ts'
@@ -23,6 +24,7 @@ export const EVENTS: readonly ShopEvent[] = [
   FAILOVER,
   ...RESTORE_EVENTS,
   INVALID_REPORTED,
+  CUSTOMER_ERASED,
 ]
 
 /** Parses a name such as `kill-billing` or `changes-7`, or `kill-billing+broker-killed` for two concurrent events. */
