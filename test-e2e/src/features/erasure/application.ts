@@ -17,7 +17,7 @@ export async function startWorkers(bootstrap: readonly string[], directory: stri
     .aggregate('days', { values: collect() }, { emit: 'onChange' })
     .to('days', json())
   const options = { bootstrap, standbys: 1, snapshots: { to: join(directory, 'snapshots'), every: '1s' } } as const
-  const queries = { secret: 'the secret of the erasure test', host: '127.0.0.1', port: 0 }
+  const queries = { secret: 'the secret of the erasure test', host: '127.0.0.1' }
   return new Workers(
     await Promise.all(
       ['first', 'second'].map((name) => app.run({ ...options, queries, stateDir: join(directory, name) })),

@@ -1,5 +1,5 @@
-// Erases a person from three nodes and a bucket, and searches every file, also after the restore of an earlier restore
-// point. Can also measure the erasure of a large topic. Takes about two minutes.
+// Erases a person from three nodes, two workers and a bucket, and searches every file, also after the restore of an
+// earlier restore point. Can also measure the erasure of a large topic.
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

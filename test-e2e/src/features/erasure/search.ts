@@ -7,7 +7,6 @@ import { range } from '../../harness/batches.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import {
   FEW_INTERNAL_PARTITIONS,
-  type LocalCluster,
   prepareCluster,
   replicatedOn,
 } from '../../harness/cluster/local-cluster.ts'
@@ -132,7 +131,7 @@ export async function searchAfterErasure(
   return true
 }
 
-async function expirePoints(cluster: LocalCluster, bucket: string): Promise<void> {
+async function expirePoints(cluster: Awaited<ReturnType<typeof prepareCluster>>, bucket: string): Promise<void> {
   await Promise.all(cluster.nodes.map((node) => node.kill('SIGTERM')))
   for (const node of cluster.nodes)
     node.overrides = () => ['backup.retention.ms=1000', 'remote.log.sweep.interval.ms=1000']

@@ -10,6 +10,7 @@ export type Page =
   | 'cores'
   | 'debug'
   | 'disks'
+  | 'erasure'
   | 'backups'
   | 'restore'
   | 'restart'

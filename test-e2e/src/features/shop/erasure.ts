@@ -1,5 +1,5 @@
 // The event in which a customer asks to be forgotten. The orders and invoices stay, because they have only the ID.
-import { json, text } from '@millrace/client'
+import { type Format, json, text } from '@millrace/client'
 import { expect } from 'vitest'
 import type { Customer, Reminder } from '../../../../examples/shop/src/records.ts'
 import { query } from '../../../../examples/shop/src/run/database.ts'
@@ -17,9 +17,9 @@ export const CUSTOMER_ERASED: ShopEvent = {
     await site.run('upgrade', 'millrace cluster finalize', { ' --dry-run': '' })
     // The verdict stops the checkout, so that all customers until now are done with their orders.
     expect((await deployment.verdict()).problems).toEqual([])
-    const readAll = <V>(topic: string) =>
-      Array.fromAsync(site.client.consumer({ assign: [{ topic }], until: 'end', key: text, value: json<V>() }))
-    const [reminders, customers] = [await readAll<Reminder>('reminders'), await readAll<Customer>('customers')]
+    const readAll = <V>(topic: string, value: Format<V>) =>
+      Array.fromAsync(site.client.consumer({ assign: [{ topic }], until: 'end', key: text, value }))
+    const [reminders, customers] = [await readAll('reminders', json<Reminder>()), await readAll('customers', json<Customer>())]
     const { key, value } = customers.find((record) => record.value?.id === reminders[0]?.key) ?? expect.unreachable()
     const { id, email } = value ?? expect.unreachable()
     const files = (): string[] => filesWith(email, [...site.running().map(({ data }) => data), deployment.directory])
@@ -32,9 +32,7 @@ export const CUSTOMER_ERASED: ShopEvent = {
       'Covered in revenue: step with-country and step reminders.',
     )
     expect(files()).toEqual([])
-    const changelog = await Array.fromAsync(
-      site.client.consumer({ assign: [{ topic: 'revenue-with-country-country-changelog' }], until: 'end', key: text }),
-    )
+    const changelog = await readAll('revenue-with-country-country-changelog', text)
     expect(changelog.filter((record) => record.key === id).map((record) => record.value)).toEqual([null])
     // The reminders have the customer's key, so they are gone. The totals still count the orders.
     const erased = reminders.flatMap((record) => (record.key === id && record.value?.orderId) || [])

@@ -55,6 +55,7 @@ export interface StateErasure {
 export interface StateErasureOptions {
   /** Called several times a second with what the erasure waits for. */
   readonly onWait?: (reason: string) => void
+  /** Ends the wait. Workers still apply a request that was written. */
   readonly signal?: AbortSignal
 }
 
