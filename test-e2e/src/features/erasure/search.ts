@@ -5,11 +5,7 @@ import { pathToFileURL } from 'node:url'
 import { type Client, createClient, text } from '@millrace/client'
 import { range } from '../../harness/batches.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
-import {
-  FEW_INTERNAL_PARTITIONS,
-  prepareCluster,
-  replicatedOn,
-} from '../../harness/cluster/local-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, prepareCluster, replicatedOn } from '../../harness/cluster/local-cluster.ts'
 import { cleanAtSignal } from '../../harness/program.ts'
 import { APPLICATION, startWorkers } from './application.ts'
 import { erase, millrace } from './command.ts'

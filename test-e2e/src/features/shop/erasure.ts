@@ -19,7 +19,10 @@ export const CUSTOMER_ERASED: ShopEvent = {
     expect((await deployment.verdict()).problems).toEqual([])
     const readAll = <V>(topic: string, value: Format<V>) =>
       Array.fromAsync(site.client.consumer({ assign: [{ topic }], until: 'end', key: text, value }))
-    const [reminders, customers] = [await readAll('reminders', json<Reminder>()), await readAll('customers', json<Customer>())]
+    const [reminders, customers] = [
+      await readAll('reminders', json<Reminder>()),
+      await readAll('customers', json<Customer>()),
+    ]
     const { key, value } = customers.find((record) => record.value?.id === reminders[0]?.key) ?? expect.unreachable()
     const { id, email } = value ?? expect.unreachable()
     const files = (): string[] => filesWith(email, [...site.running().map(({ data }) => data), deployment.directory])
