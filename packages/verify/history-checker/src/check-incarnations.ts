@@ -19,13 +19,17 @@ export interface TopicIncarnation {
  * Checks the clients' operations on topics that were deleted and recreated under the same name. `incarnations` lists,
  * in order, each topic that the cluster actually created. Assumes that all values and committed offsets in the history
  * are unique, and that offsets never expire.
+ *
+ * With `sharesDeletions`, all requests that overlap a deletion may be acknowledged. A cluster with a bucket does that,
+ * because a deletion waits for a restore point, and a client that repeats its request meanwhile joins it.
  */
 export function checkIncarnations(
   history: readonly Operation[],
   incarnations: readonly TopicIncarnation[],
+  { sharesDeletions = false } = {},
 ): readonly Violation[] {
   const findings = new Findings()
-  checkDecisions(history, incarnations, findings)
+  checkDecisions(history, incarnations, { findings, sharesDeletions })
   const byId = new Map(incarnations.map((incarnation) => [incarnation.id, incarnation]))
   checkRecords(history, byId, findings)
   checkOffsets(history, incarnations, findings)
@@ -41,7 +45,7 @@ export function checkIncarnations(
 function checkDecisions(
   history: readonly Operation[],
   incarnations: readonly TopicIncarnation[],
-  findings: Findings,
+  { findings, sharesDeletions }: { findings: Findings; sharesDeletions: boolean },
 ): void {
   for (const name of new Set(incarnations.map((incarnation) => incarnation.name))) {
     const all = incarnations.filter((incarnation) => incarnation.name === name)
@@ -49,7 +53,7 @@ function checkDecisions(
       history.filter((request) => request.topic === name && request.asked === asked && request.outcome !== 'fail')
     const created = all.map(({ id, mark, createdUs }) => ({ id, mark, what: 'created', atUs: createdUs }))
     match(created, requests('create-topic'), findings)
-    const deleted = all.map(({ id, deletedUs }) => ({ id, what: 'deleted', atUs: deletedUs }))
+    const deleted = all.map(({ id, deletedUs }) => ({ id, what: 'deleted', atUs: deletedUs, isShared: sharesDeletions }))
     match(
       deleted.filter(({ atUs }) => atUs < Infinity),
       requests('delete-topic'),
@@ -63,6 +67,8 @@ interface Decision {
   readonly what: string
   readonly atUs: number
   readonly mark?: string | undefined
+  /** Whether several requests may be acknowledged for it. */
+  readonly isShared?: boolean
 }
 
 /**
@@ -82,7 +88,7 @@ function match(decisions: readonly Decision[], requests: readonly Operation[], f
       ...requests.filter((request) => canMatch(unrequested, request)).slice(0, 3),
     )
   }
-  const acknowledged = requests.filter(({ outcome }) => outcome === 'ok')
+  const acknowledged = requests.filter((request) => request.outcome === 'ok' && !decisions.some((decision) => decision.isShared === true && canMatch(decision, request)))
   const idle = findUnmatched(acknowledged, decisions, (request, decision) => canMatch(decision, request))
   if (idle !== undefined) findings.add('idle-request', 'a request was acknowledged, but it has changed nothing', idle)
 }

@@ -227,6 +227,7 @@ export class Simulation implements NodeWatcher {
       losses: this.losses.byPartition,
       isDamaged,
       incarnations: this.invariants.topicIncarnations,
+      hasBucket: this.plan.properties['remote.log.storage.url'] !== undefined,
     })
   }
 

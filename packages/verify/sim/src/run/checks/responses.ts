@@ -9,12 +9,13 @@ export interface GroundTruth {
   readonly losses: ReadonlyMap<string, number>
   readonly isDamaged: boolean
   readonly incarnations: readonly TopicIncarnation[]
+  readonly hasBucket: boolean
 }
 
 /** Checks all responses to clients in a run, and throws the first violation. */
 export function checkResponses(
   { history, ledger, recurring }: Workload,
-  { losses, isDamaged, incarnations }: GroundTruth,
+  { losses, isDamaged, incarnations, hasBucket }: GroundTruth,
 ): void {
   const [first] = checkHistory(withoutDamage(withoutAcceptedLoss(history, losses), isDamaged))
   if (first !== undefined) throw first
@@ -23,6 +24,6 @@ export function checkResponses(
   if (ledger !== null) checkTransactions(ledger)
   if (recurring === null) return
   const isRecurring = ({ name }: TopicIncarnation): boolean => recurring.names.includes(name)
-  const [contradiction] = checkIncarnations(recurring.history, incarnations.filter(isRecurring))
+  const [contradiction] = checkIncarnations(recurring.history, incarnations.filter(isRecurring), { sharesDeletions: hasBucket })
   if (contradiction !== undefined) throw contradiction
 }
