@@ -53,7 +53,12 @@ function checkDecisions(
       history.filter((request) => request.topic === name && request.asked === asked && request.outcome !== 'fail')
     const created = all.map(({ id, mark, createdUs }) => ({ id, mark, what: 'created', atUs: createdUs }))
     match(created, requests('create-topic'), findings)
-    const deleted = all.map(({ id, deletedUs }) => ({ id, what: 'deleted', atUs: deletedUs, isShared: sharesDeletions }))
+    const deleted = all.map(({ id, deletedUs }) => ({
+      id,
+      what: 'deleted',
+      atUs: deletedUs,
+      isShared: sharesDeletions,
+    }))
     match(
       deleted.filter(({ atUs }) => atUs < Infinity),
       requests('delete-topic'),
@@ -88,7 +93,11 @@ function match(decisions: readonly Decision[], requests: readonly Operation[], f
       ...requests.filter((request) => canMatch(unrequested, request)).slice(0, 3),
     )
   }
-  const acknowledged = requests.filter((request) => request.outcome === 'ok' && !decisions.some((decision) => decision.isShared === true && canMatch(decision, request)))
+  const acknowledged = requests.filter(
+    (request) =>
+      request.outcome === 'ok' &&
+      !decisions.some((decision) => decision.isShared === true && canMatch(decision, request)),
+  )
   const idle = findUnmatched(acknowledged, decisions, (request, decision) => canMatch(decision, request))
   if (idle !== undefined) findings.add('idle-request', 'a request was acknowledged, but it has changed nothing', idle)
 }

@@ -73,6 +73,15 @@ describe('requests to the controller', () => {
   it('have an effect when they are acknowledged', () => {
     expect(broken([request('delete-topic', 700)])).toEqual(['idle-request'])
   })
+
+  it('may share a deletion that they overlap, if the cluster allows that', () => {
+    const shared = (fromUs: number): readonly string[] =>
+      checkIncarnations([...REQUESTS, request('delete-topic', fromUs)], INCARNATIONS, { sharesDeletions: true }).map(
+        ({ invariant }) => invariant,
+      )
+    expect(broken([request('delete-topic', 497)])).toEqual(['idle-request'])
+    expect([shared(497), shared(501)]).toEqual([[], ['idle-request']])
+  })
 })
 
 describe('records', () => {

@@ -24,6 +24,8 @@ export function checkResponses(
   if (ledger !== null) checkTransactions(ledger)
   if (recurring === null) return
   const isRecurring = ({ name }: TopicIncarnation): boolean => recurring.names.includes(name)
-  const [contradiction] = checkIncarnations(recurring.history, incarnations.filter(isRecurring), { sharesDeletions: hasBucket })
+  const [contradiction] = checkIncarnations(recurring.history, incarnations.filter(isRecurring), {
+    sharesDeletions: hasBucket,
+  })
   if (contradiction !== undefined) throw contradiction
 }
