@@ -22,8 +22,8 @@ export const ERASURE_BUGS: readonly PlantedBug[] = [
     'erasures',
     bug('an erasure also removes later records of its keys', [
       'cluster/storage/src/erasure/eraser.ts',
-      'precedes(epoch, record.offset, rule.ends[partition]) && applies(rule, record)',
-      'applies(rule, record)',
+      'precedes(epoch, record.offset, rule.ends[partition]) && applies(rule, partition, record)',
+      'applies(rule, partition, record)',
     ]),
   ),
   rare(

@@ -222,6 +222,10 @@ export class Simulation implements NodeWatcher {
         DIRECTORY_CLEANUP_US,
       )
     await this.driver.until('final-reads-come-to-an-end', (done) => this.workload.readAll(done))
+    this.checkResponses()
+  }
+
+  private checkResponses(): void {
     const isDamaged = this.nemesis.done.has('damage')
     checkResponses(this.workload, {
       losses: this.losses.byPartition,
