@@ -45,7 +45,7 @@ const SETTINGS = [
   'backup.interval.ms=2000',
 ]
 
-/** Erases one person from three nodes, two workers and a bucket in `directory`, and searches all files, also after a restore. */
+/** Erases one person from three nodes, two workers and a bucket, and searches all files, also after a restore. */
 export async function searchAfterErasure(
   directory: string,
   { isRecovering }: { isRecovering: boolean },

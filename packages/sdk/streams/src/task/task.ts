@@ -326,9 +326,8 @@ export class Task {
     // never access it.
     const watermark = this.watermarks.get(node.name) as StepWatermark
     const counters = this.stepCounters[node.name] ?? {}
-    const gracePeriods = Object.hasOwn(options.gracePeriods ?? {}, node.name)
-      ? options.gracePeriods?.[node.name]
-      : undefined
+    const { gracePeriods: history = {} } = options
+    const gracePeriods = Object.hasOwn(history, node.name) ? history[node.name] : undefined
     const joined = new Set(options.subTopology.steps.flatMap(({ reads }) => (reads.includes(node.name) ? reads : [])))
     joined.delete(node.name)
     const late = dropsLate(options.subTopology, node)
