@@ -424,6 +424,10 @@ export interface CommittedOffset extends TopicPartition {
   readonly metadata: string;
 }
 
+export interface CommittedOffsetsOptions extends GroupOffsetsOptions {
+  readonly partitions?: readonly TopicPartition[];
+}
+
 export declare class ConfigAdmin {
   describe(resources: readonly ConfigResource[], options?: DescribeConfigsOptions): Promise<readonly (readonly ConfigEntry[])[]>;
   alter(resources: readonly ConfigChanges[], options?: ChangeOptions): Promise<void>;
@@ -895,7 +899,7 @@ export declare class GroupAdmin {
   list(options?: GroupListOptions): Promise<readonly GroupListing[]>;
   describe(groupIds: readonly string[], options?: DescribeGroupsOptions): Promise<readonly GroupDescription[]>;
   memberMetadata(groupId: string, options?: CallOptions): Promise<ReadonlyMap<string, Uint8Array>>;
-  offsets(groupId: string, options?: GroupOffsetsOptions): Promise<readonly CommittedOffset[]>;
+  offsets(groupId: string, options?: CommittedOffsetsOptions): Promise<readonly CommittedOffset[]>;
   offsetsOfAll(groupIds: readonly string[], options?: CallOptions): Promise<readonly (readonly CommittedOffset[])[]>;
   lag(groupId: string, options?: CallOptions): Promise<GroupLag>;
   alterOffsets(groupId: string, offsets: readonly NewOffset[], options?: GroupOffsetsOptions): Promise<void>;

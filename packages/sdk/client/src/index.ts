@@ -40,6 +40,7 @@ export { HealthAdmin } from './admin/health.ts'
 export type { BrokerDemotion, BrokerHealth, ClusterHealth, NodeReachability, SlownessCause } from './admin/health.ts'
 export { GroupAdmin } from './admin/groups.ts'
 export type {
+  CommittedOffsetsOptions,
   DescribeGroupsOptions,
   GroupListing,
   GroupListOptions,

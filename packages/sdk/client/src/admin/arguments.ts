@@ -6,7 +6,13 @@ import { abortSignal } from '../options.ts'
 import { PARTITION, type TopicPartition } from '../records/topic-partition.ts'
 import type { DescribeClusterOptions } from './brokers.ts'
 import type { CallOptions } from './calls.ts'
-import type { DescribeGroupsOptions, GroupListOptions, GroupOffsetsOptions, MemberRef } from './group-descriptions.ts'
+import type {
+  CommittedOffsetsOptions,
+  DescribeGroupsOptions,
+  GroupListOptions,
+  GroupOffsetsOptions,
+  MemberRef,
+} from './group-descriptions.ts'
 import type { OffsetReset } from './group-lag.ts'
 import type { PartitionMove } from './partitions.ts'
 import type { RecordDeletion } from './records.ts'
@@ -218,7 +224,13 @@ export const GROUPS = {
       objectOf<DescribeGroupsOptions>(OPTIONS, { ...limits, raw: optional(flag), subscriptions: optional(flag) }),
     ),
   }),
-  offsets: namedArguments({ groupId, options: rawOptions }),
+  offsets: namedArguments({
+    groupId,
+    options: optional(
+      objectOf<CommittedOffsetsOptions>(OPTIONS, { ...limits, raw: optional(flag), partitions: optional(partitions) }),
+    ),
+  }),
+  shareOffsets: namedArguments({ groupId, options: rawOptions }),
   offsetsOfAll: namedArguments({ groupIds: listOf(text, 'a list of group ids'), options }),
   memberMetadata: namedArguments({ groupId, options }),
   lag: namedArguments({ groupId, options }),

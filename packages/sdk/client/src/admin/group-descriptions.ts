@@ -56,6 +56,15 @@ export interface GroupOffsetsOptions extends CallOptions {
   readonly raw?: boolean
 }
 
+/** The options of `groups.offsets`. */
+export interface CommittedOffsetsOptions extends GroupOffsetsOptions {
+  /**
+   * The partitions to read. The call then rejects if the user may not describe one of their topics. Default: all,
+   * except for those of such topics.
+   */
+  readonly partitions?: readonly TopicPartition[]
+}
+
 /** A member as `describe` returns it. A static member can be identified by its `instanceId` alone. */
 export interface MemberRef {
   /** The ID that the coordinator has given the member. */

@@ -33,6 +33,7 @@ import { describableGroups } from './authorized.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
 import { queryCoordinators, describeGroups, describeShareGroups, missingStates } from './describe-groups.ts'
 import type {
+  CommittedOffsetsOptions,
   DescribeGroupsOptions,
   GroupDescription,
   GroupListing,
@@ -114,7 +115,7 @@ export class GroupAdmin {
    * The committed offsets of a group, sorted; empty if the group does not exist. For a share group, use
    * `admin.shareGroups`.
    */
-  async offsets(groupId: string, options: GroupOffsetsOptions = {}): Promise<readonly CommittedOffset[]> {
+  async offsets(groupId: string, options: CommittedOffsetsOptions = {}): Promise<readonly CommittedOffset[]> {
     check('admin.groups.offsets', GROUPS.offsets, { groupId, options })
     return this.calls.run(options, (call) => this.committed(call, groupId, options))
   }
@@ -303,9 +304,9 @@ export class GroupAdmin {
   private async committed(
     { retryPolicy }: AdminCall,
     groupId: string,
-    { raw = false } = {},
+    { raw = false, partitions }: CommittedOffsetsOptions = {},
   ): Promise<readonly CommittedOffset[]> {
-    const wanted = { partitions: null, requireStable: false }
+    const wanted = { partitions: partitions ?? null, requireStable: false }
     const ask = (connection: Connection) => fetchCommittedOffsets(connection, groupId, wanted)
     return sortPartitions(
       (await this.coordinators.queryOne(groupId, ask, retryPolicy)).filter(({ offset }) => raw || offset >= 0),

@@ -39,7 +39,7 @@ export class ShareGroupAdmin {
    * are left out. The list is empty if the group does not exist.
    */
   async offsets(groupId: string, options: CallOptions = {}): Promise<readonly ShareOffset[]> {
-    check('admin.shareGroups.offsets', GROUPS.offsets, { groupId, options })
+    check('admin.shareGroups.offsets', GROUPS.shareOffsets, { groupId, options })
     return unwrapOne(await this.calls.run(options, (call) => shareOffsets(call, this.coordinators, [groupId])))
   }
 

@@ -1,7 +1,9 @@
 import { aclsFor, createClient, json, type NewAcl } from '@millrace/client'
+import { readStopMark } from '@millrace/client/internal'
 import { type App, count, type RunOptions, streams, sum, type Worker } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest'
+import { ExactlyOnce } from '../../src/run/commit/outputs.ts'
 import { applicationOf, LOG } from './application.ts'
 import { quickenHeartbeats } from './heartbeats.ts'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
@@ -148,6 +150,27 @@ it.each(rowOf('app').map((acl, at) => ({ ...acl, at })))(
     await expectExactResults(deployment)
   },
 )
+
+it('does not rewind an input whose ACL returns while the worker leaves its stop mark', async () => {
+  await using deployment = await Deployment.create('back')
+  await deployment.restart()
+  await deployment.sendRound()
+  await expectExactResults(deployment)
+  const acl = rowOf('back').find((own) => own.operation === 'read' && own.resourceName === 'orders.back') as NewAcl
+  const commit = Reflect.get(ExactlyOnce.prototype, 'commit')
+  vi.spyOn(ExactlyOnce.prototype, 'commit').mockImplementation(async function (this: ExactlyOnce, given) {
+    if (given.offsets.some(({ metadata = '' }) => readStopMark(metadata) !== null)) await grant(acl)
+    return commit.call(this, given)
+  })
+  await revoke(acl)
+  await deployment.sendRound()
+  await deployment.worker?.finished.catch(() => undefined)
+  await grant(acl)
+  const offsets = await cluster.client.admin.groups.offsets('back')
+  expect(offsets.find(({ topic }) => topic === 'orders.back')?.offset).toBe(2)
+  await deployment.restart()
+  await expectExactResults(deployment)
+})
 
 it('needs no prefix if each internal topic has its ACLs, and no transactional ID without transactions', async () => {
   await using deployment = await Deployment.create('narrow', { guarantee: 'atLeastOnce' })

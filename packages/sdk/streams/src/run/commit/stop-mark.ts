@@ -28,7 +28,10 @@ export async function markStop(
   const { signal } = over
   const mark = async (): Promise<void> => {
     await outputs.begin()
-    const stored = (await client.admin.groups.offsets(topology.name, { signal })).filter(own.owns)
+    // A list of all offsets would leave out a topic that the user may not see, and `start` would then rewind the task.
+    const partitions = own.start.map(({ topic, partition }) => ({ topic, partition }))
+    const wanted = partitions.length > 0 ? { partitions, signal } : { signal }
+    const stored = (await client.admin.groups.offsets(topology.name, wanted)).filter(own.owns)
     const offsets = withMark(stored.length > 0 ? stored : own.start, error, world.wallMs())
     if (offsets.length > 0 && !signal.aborted) await outputs.commit({ records: [], changes: [], offsets })
   }
