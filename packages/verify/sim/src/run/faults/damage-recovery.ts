@@ -33,8 +33,13 @@ export class Recovery {
     if (!node.isReady || !storage.intact || storage.raftMirrors.some(({ damage }) => damage !== null)) return false
     const active = activeController(this.cluster.nodes)
     if (active === null) return false
-    return inSync(node, active.image) && votes(node, active.status.voters) && follows(node, active)
+    return inSync(node, active.image) && votes(node, active.status.voters) && follows(node, active) && isRepaired(node)
   }
+}
+
+/** A lost segment has a file again after the next append, but its records return only with its repair. */
+function isRepaired({ running }: SimNode): boolean {
+  return (running?.broker?.status().integrity.damagedSegments ?? 0) === 0
 }
 
 function inSync({ id }: SimNode, image: ClusterImage): boolean {
