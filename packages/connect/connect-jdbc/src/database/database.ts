@@ -195,6 +195,11 @@ export interface Database {
   target(table: TableName): Promise<readonly Column[] | null>
   constraints(table: TableName): Promise<Constraints>
   /**
+   * Runs reads concurrently, so that they share their round trips. Rejects with the error that aborted the transaction,
+   * once no read is running. A driver that awaits the answer to each query lacks this method.
+   */
+  pipeline?(reads: readonly (() => Promise<void>)[]): Promise<void>
+  /**
    * Returns a token for detecting that the table was replaced. The token may also change for other reasons. Returns
    * null if the database offers no such token. A partitioned table adds a word `PARTITION=FILE` for each of its newest
    * partitions that have rows. An empty partition is omitted, because it also survives a reload of all rows.

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { toChunks } from '@millrace/base'
 import { parseArray, type Schema } from '@millrace/connect'
 import { Client, type DatabaseError, type FieldDef } from 'pg'
 import type { Address } from './connection-url.ts'
@@ -89,6 +90,8 @@ const UNLIMITED = `SELECT set_config(name, '0', true) FROM pg_settings
  * the server logs an error for every remaining statement.
  */
 const PIPELINE_DEPTH = 256
+/** The SQLSTATE of every statement that follows a failed one in its transaction. */
+const IN_FAILED_TRANSACTION = '25P02'
 /** How long closing a connection may wait for a statement. */
 const CLOSE_MS = 200
 
@@ -170,6 +173,14 @@ class PostgresDatabase implements Database {
   async constraints(table: TableName): Promise<Constraints> {
     const { rows } = await this.client.query<{ json: string }>(CONSTRAINTS, [tableSql(this, table)])
     return JSON.parse(rows[0]?.json as string) as Constraints
+  }
+
+  async pipeline(reads: readonly (() => Promise<void>)[]): Promise<void> {
+    for (const chunk of toChunks(reads, PIPELINE_DEPTH)) {
+      const results = await Promise.allSettled(chunk.map((read) => read()))
+      const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as DatabaseError] : []))
+      if (errors.length > 0) throw errors.find(({ code }) => code !== IN_FAILED_TRANSACTION) ?? errors[0]
+    }
   }
 
   /**

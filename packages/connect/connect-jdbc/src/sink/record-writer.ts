@@ -27,7 +27,7 @@ import type { SinkConfig, SinkSettings } from './sink-config.ts'
 import { type CopyDefinition, type KeyBinding, SourceKeys } from './source-keys.ts'
 import type { TableNames } from './table-names.ts'
 import type { TableTopics } from './table-topics.ts'
-import type { TableChange, Tables } from './tables.ts'
+import { readDefinitions, type TableChange, type Tables } from './tables.ts'
 import { NeedsChange, Target } from './target.ts'
 import type { TruncateWaits } from './truncate-waits.ts'
 import { WriteOrder } from './write-order.ts'
@@ -279,12 +279,15 @@ export class RecordWriter {
     const wasTried = (change: TableChange): boolean => tried.has(changeName(change))
     const targets = new Map<TableName, Target>()
     const constraints = new Map<TableName, Constraints>()
-    for (const [table, own] of Map.groupBy(steps.filter(isRouted), (step) => step.table)) {
-      const columns = await database.target(table)
+    const byTable = Map.groupBy(steps.filter(isRouted), (step) => step.table)
+    const definitions = await readDefinitions(database, [...byTable.keys()])
+    for (const [table, own] of byTable) {
+      const definition = definitions.get(table)
+      const columns = definition?.columns ?? null
       if (columns === null && !settings.creates)
         throw new SetupError(`The table ${plainName(table)} does not exist. Create it, or set auto.create=true.`)
-      if (columns !== null) constraints.set(table, await database.constraints(table))
-      const { indexes = null, references = [] } = constraints.get(table) ?? {}
+      if (definition !== undefined) constraints.set(table, definition.constraints)
+      const { indexes = null, references = [] } = definition?.constraints ?? {}
       const keys =
         settings.followsKeys && columns !== null && indexes !== null
           ? await this.sourceKeys(database, { table, columns, indexes, references }, tried).bind(own)

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Logger } from '@millrace/connect'
 import {
   type Column,
+  type Constraints,
   type Database,
   RefusedError,
   SetupError,
@@ -158,6 +159,26 @@ export class Tables {
   columnName({ name }: Pick<LayoutField, 'name'>): string {
     return this.settings.lowercasesNames ? name.toLowerCase() : name
   }
+}
+
+interface Definition {
+  readonly columns: readonly Column[]
+  readonly constraints: Constraints
+}
+
+/** Reads the definitions of those tables that exist. They cannot change until the transaction ends. */
+export async function readDefinitions(
+  database: Database,
+  tables: readonly TableName[],
+): Promise<ReadonlyMap<TableName, Definition>> {
+  const definitions = new Map<TableName, Definition>()
+  const reads = tables.map((table) => async () => {
+    const columns = await database.target(table)
+    if (columns !== null) definitions.set(table, { columns, constraints: await database.constraints(table) })
+  })
+  if (database.pipeline === undefined) for (const read of reads) await read()
+  else await database.pipeline(reads)
+  return definitions
 }
 
 /**
