@@ -286,6 +286,17 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     expect(await database.query('SELECT name FROM contested')).toEqual([{ name: 'longer' }])
   })
 
+  it('names the table that it may not read, among the others of a batch', async () => {
+    const tables = ['granted_first', 'denied', 'granted_last']
+    for (const table of tables) await database.query(`CREATE TABLE ${table} (id INTEGER PRIMARY KEY, name TEXT)`)
+    await database.query("CREATE ROLE limited LOGIN PASSWORD 'p'; GRANT ALL ON granted_first, granted_last TO limited")
+    const url = database.url.replace(/user=.*/, 'user=limited&password=p')
+    await using run = await runSink(jdbcSink, { ...upserts(), 'connection.url': url, 'progress.table': '' })
+    const records = tables.map((table) => keyed(table, 1, { schema: struct({ name: TEXT }), value: { name: 'a' } }))
+    await expect(run.put(records)).rejects.toThrow('permission denied for table denied')
+    expect(run.rejected).toEqual([])
+  })
+
   it('rejects no record when a table refuses all changes', async () => {
     await database.query(
       'CREATE TABLE published (id INTEGER UNIQUE, name TEXT); CREATE PUBLICATION one FOR TABLE published',
