@@ -49,6 +49,19 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
   })
 
   it.each([
+    'ALTER TABLE items DROP CONSTRAINT items_pkey, ADD PRIMARY KEY (price, id)',
+    'CREATE UNIQUE INDEX i ON items (price, id); ALTER TABLE items REPLICA IDENTITY USING INDEX i',
+  ])('and is empty if all rows are deleted right after %s', async (migration) => {
+    await using database = await createDatabase(server, ITEMS)
+    await using run = await database.read({ 'skipped.operations': 'none' })
+    await run.take(2)
+    await database.sql.query(migration)
+    await database.sql.query('DELETE FROM items')
+    await expectRepaired(database, run)
+    expect(compact(database.topics)).toEqual([])
+  })
+
+  it.each([
     'TRUNCATE items; INSERT INTO items VALUES (3, 30)',
     'ALTER TABLE items ADD size integer DEFAULT 5',
     'ALTER TABLE items ADD PRIMARY KEY (id)',
