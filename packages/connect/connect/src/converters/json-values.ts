@@ -290,7 +290,10 @@ function exactValue(json: unknown, found: { hasLongFraction: boolean }): unknown
   }
   if (Array.isArray(json)) return json.map((item) => exactValue(item, found))
   if (!isFields(json)) return json
-  for (const name of Object.keys(json)) json[name] = exactValue(json[name], found)
+  for (const name in json) {
+    const field = json[name]
+    if (typeof field === 'object' && field !== null) json[name] = exactValue(field, found)
+  }
   return json
 }
 
