@@ -1,3 +1,4 @@
+import { toChunks } from '@millrace/base'
 import {
   type Data,
   type OpenSourceTable,
@@ -22,6 +23,8 @@ export interface VerifiedDatabase {
 
 const FIRST_ROWS = 64
 const MAX_ROWS = 2_048
+/** The records of a small batch die in the young generation, where garbage collection is cheap. */
+const BATCH_ROWS = 32
 const LOCKED_MS = 1_000
 const LOCKED_ATTEMPTS = 60
 const NO_KEY = 'it has no primary key'
@@ -75,7 +78,8 @@ class VerifiedTable implements OpenSourceTable {
     let chunk = await this.chunk({ after: null, until: null, size: FIRST_ROWS })
     while (chunk !== null) {
       const { events, rows, until, isLast } = chunk
-      yield rows.map(({ key, row }) => ({ record: this.toRecord(events, row), place: JSON.stringify(key) }))
+      for (const batch of toChunks(rows, BATCH_ROWS))
+        yield batch.map(({ key, row }) => ({ record: this.toRecord(events, row), place: JSON.stringify(key) }))
       // Request at most twice as many rows as the last chunk held. Rows beyond the memory limit would be transferred
       // and then discarded.
       const size = Math.min(MAX_ROWS, 2 * rows.length)

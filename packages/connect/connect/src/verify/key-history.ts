@@ -115,6 +115,12 @@ function fillOmitted({ columns, cells }: RowImage, before: RowImage | null): Row
   return { columns, cells: cells.map(known) }
 }
 
+/** Whether two rows have the same columns in the same order, and the same values. Nearly all rows do. */
+function isIdentical({ columns, cells }: RowImage, other: RowImage): boolean {
+  if (columns.length === 0 || columns.length !== other.columns.length) return false
+  return columns.every(({ name }, at) => name === other.columns[at]?.name && cells[at] === other.cells[at])
+}
+
 /**
  * Compares the columns that both rows have, because columns may have been added or dropped since the record was
  * written.
@@ -122,6 +128,7 @@ function fillOmitted({ columns, cells }: RowImage, before: RowImage | null): Row
 function compareRows(inTopic: RowImage | null, inTable: RowImage | null): Verdict {
   if (inTopic === null) return inTable === null ? EQUAL : { kind: 'onlyInTable' }
   if (inTable === null) return { kind: 'onlyInTopic' }
+  if (isIdentical(inTopic, inTable)) return EQUAL
   const [columns, newColumns]: [string[], string[]] = [[], []]
   let reason: string | null = null
   for (const [at, { name, type, doubt }] of inTable.columns.entries()) {

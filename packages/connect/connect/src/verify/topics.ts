@@ -1,10 +1,13 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { toChunks } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { denialFor } from '../topics.ts'
 import type { RecordPosition } from './key-history.ts'
 import type { Session } from './session.ts'
 
 const PREFETCH_BYTES = 4 << 20
+/** The decoded rows of a small batch die in the young generation, where garbage collection is cheap. */
+const BATCH_RECORDS = 32
 
 export interface TopicsDeps {
   readonly session: Session
@@ -80,7 +83,7 @@ export class Topics implements TopicReader {
     try {
       for await (const records of consumer.batches()) {
         session.counts.records += records.length
-        yield records
+        yield* toChunks(records, BATCH_RECORDS)
         // Yield to the event loop, which the worker's tasks and heartbeats share.
         await nextTurn()
         timer.refresh()
