@@ -86,13 +86,14 @@ export class Comparison {
 
   /**
    * Runs rounds until every difference has been seen twice and no key is still changing, up to `MAX_ROUNDS`. A second
-   * call checks only the keys that have not matched yet.
+   * call checks only the keys that have not matched yet. `confirms` says that the sides have only the suspects of an
+   * earlier comparison, so that the first round already sees a difference for the second time.
    */
-  async run(): Promise<void> {
+  async run({ confirms = false } = {}): Promise<void> {
     for (let rounds = 1; ; rounds++) {
       const { isFirst } = this
       const found = await this.runRound()
-      const isOpen = found.has('changing') || (isFirst && found.has('different'))
+      const isOpen = found.has('changing') || (isFirst && !confirms && found.has('different'))
       if (!isOpen || rounds === MAX_ROUNDS) return
     }
   }

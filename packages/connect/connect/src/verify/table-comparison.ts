@@ -41,7 +41,7 @@ export async function compareTable(
   const sides = await SourceSides.of(session, { ...deps, verifier, openTopics, repaired: table, wants })
   await using result = new AsyncDisposableStack()
   const comparison = result.adopt(new Comparison(sides, ON_DISK), (resource) => resource.close())
-  await comparison.run()
+  await comparison.run({ confirms: keyHashes !== null })
   const followed = sides.followed.get(table)
   const problem = sides.tableProblem(table) ?? session.stall
   if (problem !== null || followed === undefined) throw new Error(problem ?? 'the connector does not capture the table')

@@ -1,4 +1,4 @@
-import { describe, expect, inject, it } from 'vitest'
+import { describe, expect, inject, it, vi } from 'vitest'
 import { Comparison } from '../../src/verify/comparison.ts'
 import type { TableReport } from '../../src/verify/report.ts'
 import type { SpillOptions } from '../../src/verify/spill.ts'
@@ -24,10 +24,10 @@ function tinySpill(): SpillOptions & { readonly open: Set<object> } {
   return { scratch, bufferSize: 500, bucketSize: 1_000, open }
 }
 
-async function compared(model: Model): Promise<TableReport> {
+async function compared(model: Model, options?: { confirms: boolean }): Promise<TableReport> {
   const spill = tinySpill()
   const comparison = new Comparison(model, spill)
-  await comparison.run()
+  await comparison.run(options)
   await comparison.close()
   expect(spill.open.size).toBe(0)
   return comparison.report()[0] as TableReport
@@ -55,6 +55,20 @@ describe.each(['topic', 'table'] as const)('a comparison whose copy is the %s', 
       const planted = model.plant()
       expect({ seed, found: namesOf(await compared(model)) }).toEqual({ seed, found: planted })
     }
+  })
+
+  it('confirms a difference in a second round, unless an earlier comparison has seen it', async () => {
+    const fewestRounds = async (confirms: boolean): Promise<number> => {
+      let fewest = Infinity
+      for (const seed of SEEDS.slice(0, 20)) {
+        const model = new Model(copy, seed, { truncates: false })
+        const [planted, rows] = [model.plant(), vi.spyOn(model, 'rows')]
+        expect({ seed, found: namesOf(await compared(model, { confirms })) }).toEqual({ seed, found: planted })
+        fewest = Math.min(fewest, rows.mock.calls.length)
+      }
+      return fewest
+    }
+    expect([await fewestRounds(false), await fewestRounds(true)]).toEqual([2, 1])
   })
 
   it('names keys as not verified, and none as different, while the connector is stalled', async () => {
