@@ -4,7 +4,7 @@ import { runPlan } from '../../../src/run/run.ts'
 
 it.each([
   ['kills and I/O errors', 11],
-  ['a disk from a backup', 44],
+  ['a disk from a backup', 25],
   ['a bucket', 46],
   ['disk moves', 68],
 ])('erasures finish and leave nothing behind with %s', async (_, seed) => {
