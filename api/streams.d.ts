@@ -118,7 +118,11 @@ export interface EmitOptions<E extends Emit = Emit> {
   readonly emit: E;
 }
 
-export declare function eraseState(client: Client, plan: StateErasurePlan, options?: StateErasureOptions): Promise<StateErasure>;
+export declare function eraseState(client: Client, plan: StateErasurePlan, options?: EraseStateOptions): Promise<StateErasure>;
+
+export interface EraseStateOptions extends StateErasureOptions {
+  readonly encodedKeys?: ReadonlyMap<string, readonly Uint8Array[]>;
+}
 
 export interface ExpiringState<T> {
   readonly format: Format<T>;
@@ -305,6 +309,7 @@ export interface SnapshotStorage {
 export interface StateErasure {
   readonly erasureIds: readonly string[];
   readonly deadLetterTopics: readonly string[];
+  readonly encodedKeys: ReadonlyMap<string, readonly Uint8Array[]>;
   readonly withoutTombstones: readonly string[];
 }
 
@@ -323,6 +328,7 @@ export interface StateErasurePlan {
     readonly steps: readonly string[];
     readonly topics: readonly string[];
   };
+  readonly droppedTopics: readonly string[];
 }
 
 export interface StateErasureRequest extends ErasureTarget, KeyBytes {

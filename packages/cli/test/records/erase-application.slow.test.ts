@@ -1,10 +1,20 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { json, text } from '@millrace/client'
-import { type App, collect, count, type RunOptions, streams, type Worker } from '@millrace/streams'
+import { type Format, json, text } from '@millrace/client'
+import { schemaRegistry } from '@millrace/registry'
+import {
+  type App,
+  collect,
+  count,
+  eraseState,
+  planStateErasure,
+  type RunOptions,
+  streams,
+  type Worker,
+} from '@millrace/streams'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { filesWith } from '../../../../test-e2e/src/features/erasure/files.ts'
 import { connectTo, jsonLines, run } from '../command.ts'
 import { erase, ERASED, KEPT, searchNodes, WAIT } from '../erased-files.ts'
@@ -141,4 +151,154 @@ test('an equal key of something else stays, and a step behind keyBy is erased on
   await erase(cluster, '--application', 'shop', '--step', 'names', '--key', '{"buyer": 42, "shop": "x"}')
   expect(await searchNodes(cluster, [1])).toEqual([])
   expect(Object.keys(await rows(cluster, 'names'))).toEqual(['{"shop":"x","buyer":43}'])
+})
+
+const TEXTS = [
+  { key: 'ada', value: ERASED },
+  { key: 'adam', value: KEPT },
+]
+const ADA = { topics: ['visits'], keys: [Buffer.from('ada')], prefixes: [] }
+const NAMES = { all: collect((name: string) => name) }
+
+test('the dead letters of windows are erased, unless they have other keys', async () => {
+  const { cluster, startWorker } = await start({ topics: { visits: {}, dead: {} } })
+  const app = streams('shop')
+  const fail = (): string => {
+    throw new Error('no address')
+  }
+  const days = app
+    .stream('visits', { value: text })
+    .window({ tumbling: '1m', late: '0s' })
+    .aggregate('days', NAMES, { emit: 'onClose' })
+  days
+    .filter(({ all }) => all.length > 0)
+    .map(fail)
+    .to('mails', text)
+  days
+    .filter((_, { key }) => key === 'adam')
+    .keyBy(() => 'ada')
+    .map(fail)
+    .to('others', text)
+  const timestamp = Date.now() - 600_000
+  await cluster.send('visits', [...TEXTS.map((visit) => ({ ...visit, timestamp })), { key: 'eve', value: 'later' }])
+  await startWorker(app, 'state', { onError: { deadLetter: 'dead' } })
+  await expect.poll(async () => (await cluster.records('dead')).length, WAIT).toBeGreaterThanOrEqual(3)
+
+  await erase(cluster, '--topic', 'visits', '--key', 'ada', '--application', 'shop')
+  expect(await searchNodes(cluster, [1])).toEqual([])
+  const kept = (await cluster.records('dead')).filter(({ value }) => value?.includes(KEPT))
+  expect(kept.map(({ key }) => String(key)).toSorted()).toEqual(['ada', 'adam'])
+})
+
+test('a version without the step of an interrupted erasure runs, and the receipt names what the step has left', async () => {
+  const { cluster, startWorker } = await start({ topics: { visits: {} } })
+  const [before, after] = [streams('shop'), streams('shop')]
+  before
+    .stream('visits', { value: text })
+    .keyBy((_, { key }) => String(key))
+    .aggregate('names', NAMES)
+  after.stream('visits', { value: text }).aggregate('counts', { n: count() }).to('counts')
+  await cluster.send('visits', TEXTS)
+  await (
+    await startWorker(before, 'state', { until: 'end' })
+  ).finished
+  const plan = await planStateErasure(cluster.client, 'shop', { ...ADA, steps: ['names'] })
+  const interrupt = new AbortController()
+  const options = { onWait: () => interrupt.abort(), signal: interrupt.signal }
+  await expect(eraseState(cluster.client, plan, options)).rejects.toThrow('abort')
+
+  await cluster.send('visits', [{ key: 'adam', value: KEPT }])
+  await startWorker(after, 'state', { dropState: ['names'] })
+  await expect.poll(() => rows(cluster, 'counts'), WAIT).toEqual({ adam: '{"n":1}' })
+  const receipts = await erase(cluster, '--topic', 'visits', '--key', 'ada', '--key', 'eve', '--application', 'shop')
+  expect(receipts.at(-1)).toMatchObject({ droppedTopics: ['shop-names-changelog', 'shop-names-repartition'] })
+  expect(await searchNodes(cluster, [1], { text: Buffer.from('ada').toString('base64') + '"' })).toEqual([])
+})
+
+test('two erasures of the same key both end', async () => {
+  const { cluster, startWorker } = await start({ topics: { visits: {} } })
+  const app = streams('shop')
+  app.stream('visits', { value: text }).aggregate('names', NAMES)
+  await cluster.send('visits', TEXTS)
+  await (
+    await startWorker(app, 'state', { until: 'end' })
+  ).finished
+  const plan = await planStateErasure(cluster.client, 'shop', ADA)
+  // The slow one has written its request, and looks again only after the other one has ended.
+  const [written, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const { groups } = cluster.client.admin
+  const describe = groups.describe.bind(groups)
+  const onWait = (): void => {
+    vi.spyOn(groups, 'describe').mockImplementationOnce((ids) => {
+      written.resolve()
+      return ended.promise.then(() => describe(ids))
+    })
+  }
+  const slow = eraseState(cluster.client, plan, { onWait: vi.fn().mockImplementationOnce(onWait) })
+  await written.promise
+  await startWorker(app, 'state')
+  await erase(cluster, '--topic', 'visits', '--key', 'ada', '--application', 'shop')
+  ended.resolve()
+  expect(await slow).toMatchObject({ withoutTombstones: [] })
+})
+
+test('a prefix of JSON keys is erased in any field order, also where only the changelog has them', async () => {
+  const { cluster, directory, startWorker } = await start({ topics: { usage: { partitions: 2 } } })
+  const app = streams('shop')
+  app.table('usage', { key: json(), value: text }).to('copy')
+  await cluster.send('usage', [
+    { key: '{"tenant":"acme","meter":1}', value: ERASED },
+    { key: '{"tenant":"acme","meter":2}', value: ERASED },
+    { key: '{"tenant":"globex","meter":1}', value: KEPT },
+  ])
+  await startWorker(app, 'state')
+  await expect.poll(async () => Object.keys(await rows(cluster, 'copy')), WAIT).toHaveLength(3)
+  await cluster.send('usage', [{ key: '{"tenant":"acme","meter":2}', value: null }])
+  await erase(cluster, '--topic', 'usage', '--prefix', '{"tenant":"acme"', '--application', 'shop')
+  expect(await searchNodes(cluster, [1])).toEqual([])
+  expect(filesWith(ERASED, [directory])).toEqual([])
+  expect(Object.values(await rows(cluster, 'copy'))).toEqual([KEPT])
+})
+
+test('an output with binary keys loses a key that was given as text', async () => {
+  const { cluster, startWorker } = await start({ topics: { visits: {} } })
+  const app = streams('shop')
+  const key: Format<string | null> = {
+    encode: (name) => Buffer.from(name ?? '', 'utf16le'),
+    decode: (bytes) => Buffer.from(bytes).toString('utf16le'),
+  }
+  app.stream('visits', { value: text }).to('log', text, { key })
+  await cluster.send('visits', TEXTS)
+  await startWorker(app, 'state')
+  await expect.poll(async () => (await cluster.records('log')).length, WAIT).toBe(2)
+  await erase(cluster, '--topic', 'visits', '--key', 'ada', '--application', 'shop')
+  expect(await searchNodes(cluster, [1])).toEqual([])
+  expect(Object.values(await rows(cluster, 'log'))).toEqual([KEPT])
+})
+
+const DATE = { type: 'int', logicalType: 'date' }
+const DAYS = [new Date('2026-01-31'), new Date('2026-02-01')]
+
+test.for<{ form: string; type: unknown; ids: unknown[]; shown?: string }>([
+  { form: 'a long', type: 'long', ids: [2n ** 62n, 2n ** 62n + 1n], shown: String(2n ** 62n) },
+  { form: 'Base64', type: 'bytes', ids: [Buffer.of(0, 255), Buffer.of(0, 254)], shown: '{"base64":"AP8="}' },
+  { form: 'a date', type: DATE, ids: DAYS, shown: '"2026-01-31"' },
+  { form: 'hex', type: 'int', ids: [42, 43] },
+])('an Avro key that is given as $form leaves the state', async ({ type, ids, shown }) => {
+  const { cluster, directory, startWorker } = await start({ registry: true, topics: { visits: { partitions: 2 } } })
+  const schema = JSON.stringify({ type: 'record', name: 'Key', fields: [{ name: 'id', type }] })
+  const key = schemaRegistry({ url: cluster.registry }).avro({ schema })
+  const app = streams('shop')
+  app.stream('visits', { key, value: text }).aggregate('names', NAMES).to('names', json(), { key: json() })
+  const visits = [ERASED, KEPT].map((value, at) => ({ key: { id: ids[at] }, value }))
+  await cluster.send('visits', visits, { key })
+  await startWorker(app, 'state')
+  await expect.poll(async () => (await cluster.records('names')).length, WAIT).toBe(2)
+
+  const bytes = Buffer.from(key.encode({ id: ids[0] }, { topic: 'visits', part: 'key' }))
+  const given = shown === undefined ? ['--hex', '--key', bytes.toString('hex')] : ['--key', `{"id":${shown}}`]
+  await erase(cluster, '--topic', 'visits', ...given, '--application', 'shop', '--registry', cluster.registry)
+  expect(await searchNodes(cluster, [1])).toEqual([])
+  expect(filesWith(ERASED, [directory])).toEqual([])
+  expect(Object.values(await rows(cluster, 'names'))).toEqual([JSON.stringify({ all: [KEPT] })])
 })

@@ -36,6 +36,7 @@ export type { VersionCheck } from './run/versions/check-version.ts'
 export type { StreamsConnection } from './run/connection.ts'
 export { eraseState, planStateErasure, purgeState } from './run/erasure/erase-state.ts'
 export type {
+  EraseStateOptions,
   StateErasure,
   StateErasureOptions,
   StateErasurePlan,

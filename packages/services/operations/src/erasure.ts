@@ -15,7 +15,14 @@ import {
   findAuthorizationError,
   retryTopic,
 } from '@millrace/client'
-import { findConsumerGroups, keyAsText, keyMeaning, selectedKey, toSelections } from '@millrace/client/internal'
+import {
+  findConsumerGroups,
+  keyAsText,
+  keyMeaning,
+  prefixTest,
+  selectedKey,
+  toSelections,
+} from '@millrace/client/internal'
 
 /** What a user wants to erase. */
 export interface ErasureRequest {
@@ -29,6 +36,8 @@ export interface ErasureRequest {
    * failed. Without this function, keys are compared only as bytes.
    */
   readonly decodeKeys?: (records: readonly ConsumedRecord[]) => Promise<readonly (string | Error | null)[]>
+  /** Further bytes of the keys, by the topic that has them in that format. */
+  readonly encodedKeys?: ReadonlyMap<string, readonly Uint8Array[]>
   /** Topics that need no search, because they are erased already. Their retry and dead letter topics do. */
   readonly erased?: readonly string[]
   /** Called after each batch of records that was read. */
@@ -62,6 +71,7 @@ const SCHEDULED_KEY = 'millrace-deliver-key'
 const ORIGIN_HEADERS = [
   'millrace-retry-topic',
   'millrace-topic',
+  'millrace-key-topic',
   '__connect.errors.topic',
   '__dlq.errors.topic',
   'kafka_dlt-original-topic',
@@ -133,8 +143,8 @@ async function search(
   request: ErasureRequest & { readonly unmatched: Set<Uint8Array> },
 ): Promise<Search> {
   const { topic } = target
-  const forms = new Map(request.keys.map((key) => [latin1(key), key]))
-  const [byBytes, byMeaning] = [finder(request, latin1), finder(request, keyAsText, keyMeaning)]
+  const forms = new Map([...request.keys, ...(request.encodedKeys?.get(topic) ?? [])].map((key) => [latin1(key), key]))
+  const [byBytes, byMeaning] = [finder(request, BY_BYTES), finder(request, BY_MEANING)]
   const counts = { read: 0, records: 0, undecodable: 0, hasOrigin: false }
   const consumer = client.consumer({
     assign: [{ topic }],
@@ -172,17 +182,33 @@ async function search(
   }
 }
 
+interface Comparison {
+  readonly toText: (key: Uint8Array) => string
+  readonly toTest: (prefix: Uint8Array) => (text: string) => boolean
+}
+
+const BY_BYTES: Comparison = {
+  toText: latin1,
+  toTest(prefix) {
+    const start = latin1(prefix)
+    return (text) => text.startsWith(start)
+  },
+}
+const BY_MEANING: Comparison = {
+  toText: (key) => keyMeaning(keyAsText(key)),
+  toTest: (prefix) => prefixTest(keyAsText(prefix)),
+}
+
 /** Returns a function that finds the request's keys and prefixes which match a text. */
 function finder(
   { keys, prefixes }: ErasureRequest,
-  toText: (bytes: Uint8Array) => string,
-  normalize = (text: string): string => text,
+  { toText, toTest }: Comparison,
 ): (text: string) => readonly Uint8Array[] {
-  const whole = Map.groupBy(keys, (key) => normalize(toText(key)))
-  const starts = prefixes.map((prefix) => ({ prefix, start: toText(prefix) }))
+  const whole = Map.groupBy(keys, toText)
+  const starts = prefixes.map((prefix) => ({ prefix, matches: toTest(prefix) }))
   return (text) => [
     ...(whole.get(text) ?? []),
-    ...starts.filter(({ start }) => text.startsWith(start)).map(({ prefix }) => prefix),
+    ...starts.filter(({ matches }) => matches(text)).map(({ prefix }) => prefix),
   ]
 }
 

@@ -74,7 +74,8 @@ export async function erase(flags: EraseFlags): Promise<void> {
         ids.push((await client.admin.erase(selection)).id)
       if (applications.length > 0) note('If you interrupt this command, run it again.')
       else note(`The cluster goes on even if you interrupt this command: millrace erase --status ${ids.join(' ')}`)
-      for (const plan of applications) for await (const id of eraseApplication(client, plan, inputs)) ids.push(id)
+      const searched = { ...inputs, encodedKeys: keysByTopic(erasures) }
+      for (const plan of applications) for await (const id of eraseApplication(client, plan, searched)) ids.push(id)
     } catch (error) {
       throw ids.length === 0
         ? error
@@ -101,13 +102,26 @@ async function planApplications(
   return plans
 }
 
+/** Returns the bytes in which a search has found the keys. */
+function keysByTopic(erasures: ErasurePlan['erasures']): ReadonlyMap<string, readonly Uint8Array[]> {
+  const keysOf = ({ selections }: ErasurePlan['erasures'][number]): Uint8Array[] =>
+    selections.flatMap(({ keys = [] }) => keys.map((key) => Buffer.from(key)))
+  return new Map(
+    Array.from(
+      Map.groupBy(erasures, ({ topic }) => topic),
+      ([topic, own]) => [topic, own.flatMap(keysOf)],
+    ),
+  )
+}
+
 /** Erases the state of an application, and then what it has written until then. Yields the IDs of the erasures. */
 async function* eraseApplication(
   client: Client,
   plan: StateErasurePlan,
-  inputs: ErasureRequest,
+  inputs: ErasureRequest & Required<Pick<ErasureRequest, 'encodedKeys'>>,
 ): AsyncGenerator<string> {
-  const state = await whileWaiting(plan, (onWait) => eraseState(client, plan, { onWait }))
+  const { encodedKeys } = inputs
+  const state = await whileWaiting(plan, (onWait) => eraseState(client, plan, { onWait, encodedKeys }))
   yield* state.erasureIds
   const erased = [...plan.request.topics.filter((topic) => !plan.outputs.includes(topic)), ...plan.repartitionTopics]
   const topics = [...new Set([...erased, ...plan.outputs])]
@@ -115,6 +129,7 @@ async function* eraseApplication(
     ...inputs,
     topics,
     erased,
+    encodedKeys: state.encodedKeys,
     deadLetterTopics: state.deadLetterTopics,
   })
   for (const selection of erasures.flatMap(({ selections }) => selections)) {

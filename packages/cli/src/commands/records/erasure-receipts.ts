@@ -90,9 +90,9 @@ function problemsOf({ problems }: ErasureStatus): string[] {
 
 /** Prints the receipt of an application whose `workers` have purged their files. */
 export function printApplication(plan: StateErasurePlan, workers: number, { json }: StatusFlags): void {
-  const { application, steps, outputs, uncovered } = plan
+  const { application, steps, outputs, uncovered, droppedTopics } = plan
   const finishedAt = Date.now()
-  if (json === true) return printJson({ application, finishedAt, steps, outputs, workers, uncovered })
+  if (json === true) return printJson({ application, finishedAt, steps, outputs, workers, uncovered, droppedTopics })
   const lines = [
     `Finished ${isoTime(finishedAt)}: the files and snapshots of ${pluralize(workers, 'running worker')} are clean. A stopped worker cleans its files when it starts.`,
     ...coverageOf(plan),
@@ -100,7 +100,7 @@ export function printApplication(plan: StateErasurePlan, workers: number, { json
   print(`Erasure in the streams application ${application}\n  ${lines.join('\n  ')}\n`)
 }
 
-export function coverageOf({ application, steps, uncovered }: StateErasurePlan): string[] {
+export function coverageOf({ application, steps, uncovered, droppedTopics }: StateErasurePlan): string[] {
   const others = [...uncovered.steps.map((step) => `step ${step}`), ...uncovered.topics.map((name) => `topic ${name}`)]
   return [
     `Covered in ${application}: ${listText(steps.map((step) => `step ${step}`)) || 'no stateful step'}.`,
@@ -109,5 +109,6 @@ export function coverageOf({ application, steps, uncovered }: StateErasurePlan):
       : [
           `Not covered, because they may have other keys: ${listText(others)}. If they have these keys, add --step or --topic.`,
         ]),
+    ...droppedTopics.map((topic) => `Not covered: topic ${topic}, which a dropped step has left. Delete it.`),
   ]
 }

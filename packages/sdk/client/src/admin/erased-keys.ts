@@ -33,6 +33,24 @@ export function keyMeaning(text: string): string {
   return typeof value === 'string' ? value : JSON.stringify(value, sorted)
 }
 
+/**
+ * Returns a test of whether a key, given as its `keyMeaning`, has a prefix. If that is the start of a JSON object, the
+ * key may have its fields in any order.
+ */
+export function prefixTest(prefix: string): (meaning: string) => boolean {
+  if (!prefix.startsWith('{')) return (meaning) => meaning.startsWith(prefix)
+  const start = prefix.replaceAll(/("(?:[^"\\]|\\.)*"?)|\s+/g, '$1')
+  const [firstField = ''] = start.slice(1).split(/[,{]/)
+  const position = (name: string): number => start.indexOf(`${JSON.stringify(name)}:`) >>> 0
+  const ordered = (_name: string, value: unknown): unknown =>
+    isJsonObject(value)
+      ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => position(a) - position(b)))
+      : value
+  return (meaning) =>
+    meaning.startsWith(prefix) ||
+    (meaning.includes(firstField) && JSON.stringify(parseExactJson(meaning) ?? null, ordered).startsWith(start))
+}
+
 /** Bytes that are not UTF-8 become a text that no other bytes become. */
 export function keyAsText(bytes: Uint8Array): string {
   return isUtf8(bytes) ? asBuffer(bytes).toString() : `\uD800${asBuffer(bytes).toString('latin1')}`

@@ -56,7 +56,7 @@ const WRITERS: readonly Writer[] = [
     }),
   },
   {
-    keys: /^millrace-(step|error|topic|partition|offset|timestamp|missing)$/,
+    keys: /^millrace-(step|error|topic|key-topic|partition|offset|timestamp|missing)$/,
     first: /^step$/,
     failure: (fields) => ({
       ...parseOrigin(fields),

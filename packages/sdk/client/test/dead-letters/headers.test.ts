@@ -112,6 +112,11 @@ test("a stream's dead letter drops its substitute key, and may lack its payload 
   })
   expect(read({ value: null, headers: [...headers, ['millrace-missing', 'too large']] }).state).toBe('no-payload')
   expect(read({ headers: step }).state).toBe('no-origin')
+  const keyTopics: Pairs = [
+    ['millrace-key-topic', 'orders'],
+    ['millrace-key-topic', 'refunds'],
+  ]
+  expect(read({ headers: [...step, ...keyTopics] })).toEqual(read({ headers: step }))
 })
 
 test('a record without known headers has no origin, and malformed numbers are unknown', () => {

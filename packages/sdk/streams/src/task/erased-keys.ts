@@ -1,6 +1,6 @@
 import { asBuffer, isJsonObject } from '@millrace/base'
 import { type Format, type FormatContext, json } from '@millrace/client'
-import { keyAsText, keyMeaning } from '@millrace/client/internal'
+import { keyAsText, keyMeaning, prefixTest } from '@millrace/client/internal'
 import { isEnvironmentError } from '../errors.ts'
 import { latin1 } from './keys.ts'
 
@@ -18,29 +18,44 @@ const MAX_PERMUTED_FIELDS = 4
 export class ErasedKeys {
   private readonly given: KeyBytes
   private readonly meanings: Set<string>
-  private readonly prefixes: readonly string[]
-  /** The keys that were found in the state, by their text. */
+  private readonly prefixTests: readonly ((meaning: string) => boolean)[]
+  /** The keys that were found in the state or decoded, by their text. */
   private readonly found = new Map<string, unknown>()
 
   /** `formats` are those of the stored keys. They tell which keys the given bytes encode. */
   constructor(given: KeyBytes, formats: readonly Format<unknown>[]) {
     this.given = given
     this.meanings = new Set(given.keys.map((bytes) => keyMeaning(keyAsText(bytes))))
-    this.prefixes = given.prefixes.map(keyAsText)
+    this.prefixTests = given.prefixes.map(keyAsText).map(prefixTest)
     for (const format of new Set(formats))
       for (const bytes of given.keys)
         try {
           const key = format.decode(bytes, NO_TOPIC)
-          if (asBuffer(bytes).equals(format.encode(key, NO_TOPIC))) this.meanings.add(keyMeaning(toText(key)))
+          if (asBuffer(bytes).equals(format.encode(key, NO_TOPIC))) this.add(key)
         } catch {
           // The bytes are no key of this format.
         }
   }
 
+  /** Adds the keys that an input with a schema has in these bytes. The application may see other types than a user. */
+  async addEncoded(format: Format<unknown>, topic: string, encoded: readonly Uint8Array[]): Promise<void> {
+    for (const bytes of encoded) {
+      const key = await decodeKey(bytes, format, { topic, part: 'key' })
+      if (key !== null) this.add(key)
+    }
+  }
+
+  /** Whether the bytes of a key in this format tell that it has one of the prefixes. If not, it must be decoded. */
+  encodesPrefixes(format: Format<unknown>, topic: string): boolean {
+    return this.given.prefixes.every(
+      (prefix) => encodePrefix(prefix, format, { topic, part: 'key' }).length > 0 && !keyAsText(prefix).startsWith('{'),
+    )
+  }
+
   /** Whether a stored key is erased. If so, `encode` includes it. */
   readonly matches = (key: unknown): boolean => {
     if (!this.has(key)) return false
-    this.found.set(toText(key), key)
+    this.add(key)
     return true
   }
 
@@ -60,13 +75,20 @@ export class ErasedKeys {
     return { keys: [...keys.values()], prefixes }
   }
 
+  private add(key: unknown): void {
+    this.meanings.add(keyMeaning(toText(key)))
+    // A topic with JSON keys spells bytes in another way, and does not decode them as bytes.
+    if (isPlainObject(key)) this.meanings.add(keyMeaning(keyAsText(json().encode(key))))
+    this.found.set(toText(key), key)
+  }
+
   private has(key: unknown): boolean {
     if (key === null) return false
     const text = toText(key)
     const meaning = keyMeaning(text)
     return (
       this.meanings.has(meaning) ||
-      this.prefixes.some((prefix) => text.startsWith(prefix) || meaning.startsWith(prefix))
+      this.prefixTests.some((matches) => matches(meaning) || (text !== meaning && matches(text)))
     )
   }
 
@@ -75,8 +97,7 @@ export class ErasedKeys {
     try {
       await format.prepareEncode?.(key, context)
       const bytes = Uint8Array.from(format.encode(key, context))
-      await format.prepareDecode?.(bytes, context)
-      return this.has(format.decode(bytes, context)) ? bytes : null
+      return this.has(await decodeKey(bytes, format, context)) ? bytes : null
     } catch (error) {
       if (isEnvironmentError(error)) throw error
       return null
@@ -84,9 +105,31 @@ export class ErasedKeys {
   }
 }
 
+/** Returns null if the bytes are no key of this format. */
+export async function decodeKey(bytes: Uint8Array, format: Format<unknown>, context: FormatContext): Promise<unknown> {
+  try {
+    await format.prepareDecode?.(bytes, context)
+    return format.decode(bytes, context) ?? null
+  } catch (error) {
+    if (isEnvironmentError(error)) throw error
+    return null
+  }
+}
+
+/** Returns a key as `millrace consume --decode` shows it. */
 function toText(key: unknown): string {
   if (typeof key === 'string') return key
-  return key instanceof Uint8Array ? keyAsText(key) : asBuffer(json().encode(key)).toString()
+  return key instanceof Uint8Array ? keyAsText(key) : asBuffer(json().encode(withBase64(key))).toString()
+}
+
+function withBase64(part: unknown): unknown {
+  if (part instanceof Uint8Array) return { base64: asBuffer(part).toString('base64') }
+  if (!isPlainObject(part) || Object.values(part).every((field) => typeof field !== 'object')) return part
+  return Object.fromEntries(Object.entries(part).map(([name, field]) => [name, withBase64(field)]))
+}
+
+function isPlainObject(key: unknown): key is Record<string, unknown> {
+  return isJsonObject(key) && Object.getPrototypeOf(key) === Object.prototype
 }
 
 /** The keys of different types that a user may mean by these bytes. */
@@ -101,7 +144,7 @@ function interpretations(bytes: Uint8Array): unknown[] {
 }
 
 function fieldOrders(key: unknown): unknown[] {
-  if (!isJsonObject(key) || Object.getPrototypeOf(key) !== Object.prototype) return [key]
+  if (!isPlainObject(key)) return [key]
   const fields = Object.entries(key)
   if (fields.length <= 1 || fields.length > MAX_PERMUTED_FIELDS) return [key]
   return fields.flatMap(([name, value], at) =>

@@ -1,18 +1,20 @@
 // Leads the workers of an application through an erasure. See docs/internals/streams-erasure.md.
 import { randomUUID } from 'node:crypto'
-import { isDeepStrictEqual } from 'node:util'
 import { MillraceError, partitionKey, pluralize, sum } from '@millrace/base'
 import type { Client, ErasureSelection } from '@millrace/client'
 import { MAX_ERASED_KEYS, PROCESS_CLOCK, sleep, toSelections } from '@millrace/client/internal'
 import type { NodeDescription } from '../../graph/describe.ts'
 import { ErasureScope, type ErasureTarget } from '../../graph/erasure-scope.ts'
+import { versionNumber } from '../../graph/history.ts'
 import { Lineage } from '../../graph/lineage.ts'
 import { changelogTopic, lateTopic } from '../../graph/topology.ts'
 import type { KeyBytes } from '../../task/erased-keys.ts'
+import { findDroppedTopics } from '../reprocessing/reset.ts'
 import { createTopics, findTopics } from '../topics.ts'
 import { storedVersion } from '../versions/stored-topology.ts'
 import {
   decodeKeys,
+  type DeletionRequest,
   type EncodedKeys,
   encodeKeys,
   type Entry,
@@ -21,6 +23,7 @@ import {
   PURGE_KEY,
   type Remains,
   type Report,
+  toBase64,
 } from './erasure-log.ts'
 
 /** The keys to erase from an application, and where they enter it. */
@@ -37,8 +40,14 @@ export interface StateErasurePlan {
   readonly outputs: readonly string[]
   /** The steps and topics that get data from those, but under other keys. They may keep some of it. */
   readonly uncovered: { readonly steps: readonly string[]; readonly topics: readonly string[] }
+  /** The topics of steps that the application has dropped. They are not erased, and can be deleted. */
+  readonly droppedTopics: readonly string[]
   /** @internal */
-  readonly stored: { readonly version: number; readonly lastStage: number; readonly sources: readonly string[] }
+  readonly stored: {
+    readonly version: number
+    readonly stages: readonly (readonly string[])[]
+    readonly sources: readonly string[]
+  }
 }
 
 /** What is left to do once the tasks have deleted the keys. */
@@ -47,6 +56,8 @@ export interface StateErasure {
   readonly erasureIds: readonly string[]
   /** The topics in which the application keeps failed and late records. */
   readonly deadLetterTopics: readonly string[]
+  /** The bytes of the keys in each output's format. */
+  readonly encodedKeys: ReadonlyMap<string, readonly Uint8Array[]>
   /** The outputs that want no tombstones. */
   readonly withoutTombstones: readonly string[]
 }
@@ -57,6 +68,12 @@ export interface StateErasureOptions {
   readonly onWait?: (reason: string) => void
   /** Ends the wait. Workers still apply a request that was written. */
   readonly signal?: AbortSignal
+}
+
+/** The options of `eraseState`. */
+export interface EraseStateOptions extends StateErasureOptions {
+  /** The bytes in which a search has found the keys, by input. The tasks decode those that have a schema. */
+  readonly encodedKeys?: ReadonlyMap<string, readonly Uint8Array[]>
 }
 
 const POLL_MS = 200
@@ -73,9 +90,10 @@ export async function planStateErasure(
   const count = request.keys.length + request.prefixes.length
   if (count === 0 || count > MAX_ERASED_KEYS)
     throw refusal(`An erasure of state has 1 to ${MAX_ERASED_KEYS} keys and prefixes, not ${count}.`, 'Divide them.')
-  const { description } = (await storedVersion(client, application)) ?? {}
-  if (description === undefined)
+  const stored = await storedVersion(client, application)
+  if (stored === null)
     throw refusal(`The streams application ${application} has never run on this cluster.`, 'Check its name.')
+  const { description } = stored
   const [scope, lineage] = [new ErasureScope(description, request), new Lineage(description)]
   const isNamed = (topic: string): boolean => request.topics.includes(topic)
   const globals = description.globalTables.filter(isNamed)
@@ -89,6 +107,10 @@ export async function planStateErasure(
   const changelogs = scope.covered.flatMap(({ stores }) => stores.map((name) => changelogTopic(application, { name })))
   for (const topic of [...changelogs, ...repartitionTopics])
     await client.admin.erase({ topic, keys: request.keys, prefixes: request.prefixes }, { validateOnly: true })
+  const existing = (await client.admin.listTopics()).map(({ name }) => name)
+  const stages = Array.from({ length: scope.lastStage + 1 }, (_, stage) =>
+    scope.covered.filter((node) => scope.stageOf(node) === stage).map(({ name }) => name),
+  )
   return {
     application,
     request,
@@ -96,7 +118,8 @@ export async function planStateErasure(
     repartitionTopics,
     outputs: lineage.outputs.filter((topic) => written.includes(topic) || isNamed(topic)),
     uncovered: { steps: statefulNames(scope.uncovered), topics: topicsWrittenBy(scope.uncovered) },
-    stored: { version: description.version ?? 0, lastStage: scope.lastStage, sources: lineage.topics },
+    droppedTopics: findDroppedTopics(stored, existing),
+    stored: { version: versionNumber(stored), stages, sources: lineage.topics },
   }
 }
 
@@ -107,28 +130,35 @@ export async function planStateErasure(
 export async function eraseState(
   client: Client,
   plan: StateErasurePlan,
-  options: StateErasureOptions = {},
+  options: EraseStateOptions = {},
 ): Promise<StateErasure> {
   const { application, request, stored } = plan
   const workers = new Workers(client, plan, options)
   const keys = encodeKeys(request)
   const [remains, reports]: [Remains[], Report[]] = [[], []]
   await createTopics(client, [erasureTopic(application)])
-  for (let stage = 0; stage <= stored.lastStage; stage++) {
+  const otherForms = (topic: string): string[] => [
+    ...new Set(options.encodedKeys?.get(topic)?.map(toBase64)).difference(new Set(keys.keys)),
+  ]
+  const topics = request.topics.map((topic) => [topic, otherForms(topic)] as const)
+  for (const nodes of stored.stages) {
     await workers.awaitOffsets()
-    const id = randomUUID()
-    const { topics, steps = [] } = request
-    await workers.log.write([[[id], { kind: 'deletion', stage, topics, steps, ...keys }]])
-    reports.push(...(await workers.awaitReports(id, 'delete the keys')).values())
+    const id = await workers.awaitDeletion({ kind: 'deletion', nodes, topics, ...keys })
+    reports.push(...workers.log.reports(id).values())
     remains.push(...workers.log.remains(id))
   }
+  const isOfOutput = ({ topic }: Pick<Remains, 'topic'>): boolean => plan.outputs.includes(topic)
+  const internal = toRemainsSelections(remains.filter((own) => !isOfOutput(own)))
   const erasureIds: string[] = []
-  for (const selection of [...toRemainsSelections(remains), selectRequests(workers.log, application, keys)])
+  for (const selection of [...internal, workers.selectRequests(keys)])
     erasureIds.push((await client.admin.erase(selection, { tombstones: selection.before === undefined })).id)
   const kept = [lateTopic(application), ...reports.flatMap(({ deadLetterTopic }) => deadLetterTopic ?? [])]
   return {
     erasureIds,
     deadLetterTopics: (await findTopics(client, kept)).map(({ name }) => name),
+    encodedKeys: new Map(
+      plan.outputs.map((topic) => [topic, unite(remains.filter((own) => own.topic === topic)).keys]),
+    ),
     withoutTombstones: [...new Set(reports.flatMap(({ withoutTombstones }) => withoutTombstones))],
   }
 }
@@ -159,6 +189,7 @@ class Workers {
   private readonly client: Client
   private readonly plan: StateErasurePlan
   private readonly options: StateErasureOptions
+  private readonly requestIds: string[] = []
 
   constructor(client: Client, plan: StateErasurePlan, options: StateErasureOptions) {
     this.client = client
@@ -189,10 +220,36 @@ class Workers {
     })
   }
 
+  /** Resolves with the ID of a request that all tasks have fulfilled. */
+  async awaitDeletion(request: DeletionRequest): Promise<string> {
+    for (;;) {
+      const id = randomUUID()
+      this.requestIds.push(id)
+      await this.log.write([[[id], request]])
+      await this.awaitReports(id, 'delete the keys')
+      if (this.log.hasRequest(id)) return id
+    }
+  }
+
+  /** Selects the own requests with their reports, and those of interrupted attempts that have no other keys. */
+  selectRequests({ keys, prefixes }: EncodedKeys): ErasureSelection {
+    const [ownKeys, ownPrefixes] = [new Set(keys), new Set(prefixes)]
+    const included = this.log.requests.filter(
+      ([, request]) =>
+        request.kind === 'deletion' &&
+        request.keys.every((key) => ownKeys.has(key)) &&
+        request.prefixes.every((prefix) => ownPrefixes.has(prefix)),
+    )
+    const ids = new Set([...this.requestIds, ...included.map(([id]) => id)])
+    return { topic: erasureTopic(this.plan.application).name, prefixes: [...ids] }
+  }
+
+  /** Also resolves if the request is gone, because another erasure of its keys has ended. */
   async awaitReports(id: string, work: string, { ofAllMembers = false } = {}): Promise<ReadonlyMap<string, Report>> {
     const { application, stored } = this.plan
     await this.until(async (members) => {
       await this.log.refresh(this.options.signal)
+      if (this.requestIds.includes(id) && !this.log.hasRequest(id)) return null
       const reports = this.log.reports(id)
       if (reports.values().some(({ version }) => version !== stored.version))
         throw refusal(
@@ -227,19 +284,14 @@ function toRemainsSelections(remains: readonly Remains[]): ErasureSelection[] {
   return [...Map.groupBy(remains, ({ topic }) => topic)].flatMap(([topic, own]) => {
     const offsets = new Map(own.map(({ partition, before }) => [partition, before]))
     const before = Array.from({ length: Math.max(...offsets.keys()) + 1 }, (_, at) => offsets.get(at) ?? 0)
-    const union = (field: keyof EncodedKeys): string[] => [...new Set(own.flatMap((found) => found[field]))]
-    const { keys, prefixes } = decodeKeys({ keys: union('keys'), prefixes: union('prefixes') })
+    const { keys, prefixes } = unite(own)
     return toSelections({ topic, before, keySuffixBytes: own[0]?.keySuffixBytes ?? 0 }, keys, prefixes)
   })
 }
 
-/** Selects the requests for these keys with their reports, including those of an interrupted attempt. */
-function selectRequests(log: ErasureLog, application: string, { keys, prefixes }: EncodedKeys): ErasureSelection {
-  const own = log.requests.filter(
-    ([, request]) =>
-      request.kind === 'deletion' && isDeepStrictEqual([request.keys, request.prefixes], [keys, prefixes]),
-  )
-  return { topic: erasureTopic(application).name, prefixes: own.map(([id]) => id) }
+function unite(remains: readonly Remains[]): KeyBytes {
+  const union = (field: keyof EncodedKeys): string[] => [...new Set(remains.flatMap((own) => own[field]))]
+  return decodeKeys({ keys: union('keys'), prefixes: union('prefixes') })
 }
 
 function statefulNames(nodes: readonly NodeDescription[]): string[] {

@@ -2,7 +2,6 @@
 import { asBuffer } from '@millrace/base'
 import type { Client, NewTopic } from '@millrace/client'
 import { LARGE } from '../../graph/describe.ts'
-import type { ErasureTarget } from '../../graph/erasure-scope.ts'
 import { topologyTopic } from '../../graph/topology.ts'
 import type { KeyBytes } from '../../task/erased-keys.ts'
 import { findTopics } from '../topics.ts'
@@ -10,10 +9,12 @@ import { findTopics } from '../topics.ts'
 /** `KeyBytes` in Base64. */
 export type EncodedKeys = Readonly<Record<keyof KeyBytes, readonly string[]>>
 
-/** Asks each task to delete keys from its steps of one stage. */
-export interface DeletionRequest extends ErasureTarget, EncodedKeys {
+/** Asks each task to delete keys from the nodes of one stage. It may outlive the version that has those nodes. */
+export interface DeletionRequest extends EncodedKeys {
   readonly kind: 'deletion'
-  readonly stage: number
+  readonly nodes: readonly string[]
+  /** The named topics, each with the other bytes in which it has had the keys. */
+  readonly topics: readonly (readonly [topic: string, keys: readonly string[]])[]
 }
 
 /** Asks each worker to report once its files are as of the latest purge. */
@@ -35,7 +36,7 @@ export interface Report {
   readonly withoutTombstones: readonly string[]
 }
 
-/** The records that an erasure must remove from a partition of an internal topic. */
+/** The records that an erasure must remove from a partition of an internal topic, or the keys of an output. */
 export interface Remains extends EncodedKeys {
   readonly topic: string
   readonly partition: number
@@ -77,6 +78,10 @@ export class ErasureLog {
   /** The requests by their IDs, the oldest first. */
   get requests(): [id: string, request: Request][] {
     return [...this.entries].filter(([key]) => key !== PURGE_KEY && !key.includes(' ')) as [string, Request][]
+  }
+
+  hasRequest(id: string): boolean {
+    return this.entries.has(id)
   }
 
   /** The reports on a request, by task or by member ID. */
@@ -128,12 +133,18 @@ export class ErasureLog {
   }
 }
 
+export function toBase64(bytes: Uint8Array): string {
+  return asBuffer(bytes).toString('base64')
+}
+
+export function fromBase64(text: string): Uint8Array {
+  return Buffer.from(text, 'base64')
+}
+
 export function encodeKeys({ keys, prefixes }: KeyBytes): EncodedKeys {
-  const encode = (bytes: Uint8Array): string => asBuffer(bytes).toString('base64')
-  return { keys: keys.map(encode), prefixes: prefixes.map(encode) }
+  return { keys: keys.map(toBase64), prefixes: prefixes.map(toBase64) }
 }
 
 export function decodeKeys({ keys, prefixes }: EncodedKeys): KeyBytes {
-  const decode = (text: string): Uint8Array => Buffer.from(text, 'base64')
-  return { keys: keys.map(decode), prefixes: prefixes.map(decode) }
+  return { keys: keys.map(fromBase64), prefixes: prefixes.map(fromBase64) }
 }

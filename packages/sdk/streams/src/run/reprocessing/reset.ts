@@ -36,7 +36,7 @@ export async function planReset(client: Client, application: string): Promise<Re
   const listed = await client.admin.listTopics({ authorizedOperations: true })
   const names = listed.map(({ name }) => name)
   const others = names.filter((name) => name.startsWith(`${application}-`) && INTERNAL.test(name))
-  const dropped = stored ? others.filter((name) => isOfDroppedStep(name, stored, names)) : []
+  const dropped = stored ? findDroppedTopics(stored, names) : []
   const wanted = inDeletionOrder(application, [...current, ...dropped])
   // Unlike the list, this rejects for a topic that the user may not see.
   const existing = new Set((await findTopics(client, wanted)).map(({ name }) => name))
@@ -130,6 +130,19 @@ function checkMayDelete(topics: readonly TopicListing[]): void {
   throw new MillraceError('REQUEST_REFUSED', `The reset needs the operation delete on ${names}.`, {
     fix: 'Grant it, and repeat the reset.',
   })
+}
+
+/** Returns those of a cluster's topics that only earlier versions of an application have used. */
+export function findDroppedTopics(stored: StoredVersion, all: readonly string[]): string[] {
+  const { application, internalTopics } = stored.description
+  const isCurrent = (topic: string): boolean => internalTopics.some(({ name }) => name === topic)
+  return all.filter(
+    (name) =>
+      name.startsWith(`${application}-`) &&
+      INTERNAL.test(name) &&
+      !isCurrent(name) &&
+      isOfDroppedStep(name, stored, all),
+  )
 }
 
 /**

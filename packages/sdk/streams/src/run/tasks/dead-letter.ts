@@ -18,6 +18,8 @@ export interface DeadLetterTopic {
   readonly sentBackWith?: readonly RecordHeader[] | null | undefined
   /** Where to send back the result of a window or timer, which has no input record. */
   readonly origin?: { readonly topic: string; readonly partition: number } | undefined
+  /** The topics whose keys such a result has. An erasure from one of them finds it by these. */
+  readonly keyTopics?: readonly string[]
 }
 
 /**
@@ -33,7 +35,7 @@ const MESSAGE_LENGTHS = [2000, 200, 0]
  */
 export function deadLetter(
   error: StepError,
-  { topic, limits, now, sentBackWith, origin }: DeadLetterTopic,
+  { topic, limits, now, sentBackWith, origin, keyTopics = [] }: DeadLetterTopic,
 ): { readonly record: RecordContent; readonly isChanged: boolean } {
   const { step, message, input } = error
   const { key, value, headers: own, timestamp: time } = input ?? buildContent(error, now)
@@ -46,8 +48,10 @@ export function deadLetter(
   const timestamp = hasTime ? toTimestamp(time) : now
   const position =
     input === null ? { ...origin } : { topic: input.topic, partition: input.partition, offset: input.offset }
-  const details = (text: string): RecordHeader[] =>
-    buildHeaders({ step, error: text, ...position, ...(hasTime ? {} : { timestamp: time }) })
+  const details = (text: string): RecordHeader[] => [
+    ...buildHeaders({ step, error: text, ...position, ...(hasTime ? {} : { timestamp: time }) }),
+    ...keyTopics.flatMap((name) => buildHeaders({ 'key-topic': name })),
+  ]
   // A compacted topic rejects records without a key. Build a fallback key from the record's topic, partition and
   // offset, so that compaction does not remove other dead letters.
   const ownKey = limits.isCompacted

@@ -1,5 +1,7 @@
-import { MillraceError, isRetriable } from '@millrace/base'
+import { getOrInsert, MillraceError, isRetriable } from '@millrace/base'
 import { type ConsumedRecord, isAccessError, type RecordHeader } from '@millrace/client'
+import { describe } from '../../graph/describe.ts'
+import { ErasureScope } from '../../graph/erasure-scope.ts'
 import { lateTopic, type SubTopology, type Topology } from '../../graph/topology.ts'
 import { orNothing } from '../../steps/tables.ts'
 import {
@@ -47,6 +49,7 @@ export class Failures {
     | { readonly error: StepError; readonly topic: string; readonly headers: RecordHeader[]; room: number }
     | undefined
   private readonly lateSteps = new Set<string>()
+  private readonly keyTopics = new Map<string, readonly string[]>()
 
   constructor(deps: FailureDeps) {
     this.deps = deps
@@ -125,10 +128,19 @@ export class Failures {
       topic,
       limits: written.limits(topic),
       now: world.wallMs(),
+      keyTopics: error.input === null ? this.findKeyTopics(error.step) : [],
       ...wayBack,
     })
     if (isChanged) this.dependsOnLimits = true
     send({ ...record, topic })
+  }
+
+  /** Returns the task's topics whose keys reach a step unchanged. */
+  private findKeyTopics(step: string): readonly string[] {
+    const { topology, subTopology } = this.deps
+    const reaches = (topic: string): boolean =>
+      new ErasureScope(describe(topology), { topics: [topic] }).covered.some(({ name }) => name === step)
+    return getOrInsert(this.keyTopics, step, () => subTopology.sources.map(({ topic }) => topic).filter(reaches))
   }
 
   /**
