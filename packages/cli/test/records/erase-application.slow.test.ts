@@ -302,3 +302,21 @@ test.for<{ form: string; type: unknown; ids: unknown[]; shown?: string }>([
   expect(filesWith(ERASED, [directory])).toEqual([])
   expect(Object.values(await rows(cluster, 'names'))).toEqual([JSON.stringify({ all: [KEPT] })])
 })
+
+test('a foreign-key join loses a left row that is in an added partition', async () => {
+  const { cluster, startWorker } = await start({ topics: { orders: COMPACTED, people: COMPACTED } })
+  const app = streams('shop')
+  app
+    .table('orders', { value: text })
+    .join('buyers', app.table('people', { value: text }), { key: () => '1' }, (order, name) => `${order} ${name}`)
+    .to('joined', text)
+  await cluster.send('people', [{ key: '1', value: 'buyer' }])
+  await cluster.send('orders', [{ key: '2', value: KEPT }])
+  await startWorker(app, 'state')
+  await cluster.client.admin.createPartitions('orders', 3)
+  await cluster.send('orders', [{ key: '1', value: ERASED, partition: 2 }])
+  await expect.poll(async () => Object.keys(await rows(cluster, 'joined')), WAIT).toHaveLength(2)
+  await erase(cluster, '--topic', 'orders', '--key', '1', '--application', 'shop')
+  expect(await searchNodes(cluster, [1])).toEqual([])
+  expect(await rows(cluster, 'joined')).toEqual({ 2: `${KEPT} buyer` })
+})

@@ -27,6 +27,8 @@ interface Writer {
   readonly first: RegExp | null
   /** Headers that apply even if they precede `first`. */
   readonly anywhere?: RegExp
+  /** Headers of which one failure can have several. */
+  readonly repeated?: RegExp
   failure(fields: Fields): Partial<DeadLetterFailure>
 }
 
@@ -58,6 +60,7 @@ const WRITERS: readonly Writer[] = [
   {
     keys: /^millrace-(step|error|topic|key-topic|partition|offset|timestamp|missing)$/,
     first: /^step$/,
+    repeated: /^key-topic$/,
     failure: (fields) => ({
       ...parseOrigin(fields),
       writer: 'stream',
@@ -167,7 +170,8 @@ function split(all: readonly RecordHeader[], writer: Writer | undefined): { fiel
     else if (writer.first === null) {
       // Take the error from the last attempt, but the origin from the first, because later origins are retry topics.
       if (!fields.has(name) || name.startsWith('original-')) fields.set(name, header.value)
-    } else if (fields.has(name) || (isEarlier && writer.anywhere?.test(name) !== true)) headers.push(header)
+    } else if (isEarlier && writer.anywhere?.test(name) !== true) headers.push(header)
+    else if (fields.has(name) && writer.repeated?.test(name) !== true) headers.push(header)
     else {
       fields.set(name, header.value)
       isEarlier ||= writer.first.test(name)
