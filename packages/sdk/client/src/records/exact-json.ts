@@ -67,25 +67,28 @@ function builtInType(value: object): string | null {
 export function parseExactly(text: string, bytes: Uint8Array): unknown {
   const long = LongIntegerJson.of(bytes)
   const parsed: unknown[] | null = long === null ? [JSON.parse(text)] : long.parse(readLongInteger)
-  return parsed !== null && hasOnlyFiniteNumbers(parsed[0], 0) ? parsed[0] : parseJsonNumbers(text, 'all', readNumber)
+  return parsed !== null && hasOnlySafeNumbers(parsed[0], 0) ? parsed[0] : parseJsonNumbers(text, 'all', readNumber)
 }
 
-function hasOnlyFiniteNumbers(value: unknown, depth: number): boolean {
-  if (typeof value !== 'object' || value === null) return value !== Infinity && value !== -Infinity
+function hasOnlySafeNumbers(value: unknown, depth: number): boolean {
+  if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER
+  if (typeof value !== 'object' || value === null) return true
   if (depth > MAX_SCAN_DEPTH) return false
   if (Array.isArray(value)) {
-    for (let at = 0; at < value.length; at++) if (!hasOnlyFiniteNumbers(value[at], depth + 1)) return false
+    for (let at = 0; at < value.length; at++) if (!hasOnlySafeNumbers(value[at], depth + 1)) return false
     return true
   }
   for (const name in value) {
     const field = (value as Record<string, unknown>)[name]
-    if (typeof field !== 'string' && !hasOnlyFiniteNumbers(field, depth + 1)) return false
+    if (typeof field !== 'string' && !hasOnlySafeNumbers(field, depth + 1)) return false
   }
   return true
 }
 
 function readNumber(source: string, value: number): number | bigint {
-  if (isUnsafeInteger(source, value)) return readLongInteger(BigInt(source))
+  // Decimal types write an integer with their scale, as in 12.00.
+  const digits = source.replace(/\.0+$/, '')
+  if (isUnsafeInteger(digits, value)) return readLongInteger(BigInt(digits))
   if (Number.isFinite(value)) return value
   throw new RangeError(`The number ${source.slice(0, 40)} is too large. json({ lossy: true }) reads it as ${value}.`)
 }

@@ -48,3 +48,12 @@ test('json() keeps the digits of every integer', () => {
   expect(json({ lossy: true }).decode(text.encode('9007199254740993'))).toBe(2 ** 53)
   expect(() => decode('[1e999]')).toThrow('too large')
 })
+
+test('json() keeps the digits of an integer that ends with a point and zeros', () => {
+  expect(decode('9007199254740993.0')).toBe(9007199254740993n)
+  expect(decode('{"a":[-9007199254740993.00,9007199254740995]}')).toEqual({
+    a: [-9007199254740993n, 9007199254740995n],
+  })
+  const numbers = '[7.0,9007199254740992.0,1.2345678901234568e+18,6.02e23]'
+  expect(decode(numbers)).toEqual(JSON.parse(numbers))
+})
