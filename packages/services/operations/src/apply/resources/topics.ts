@@ -33,7 +33,8 @@ import { deletionRisk, routingRisk, settingRisks } from './topic-risks.ts'
  */
 const APPLICATION_TOPIC = /-(changelog|repartition)$|\.sent-back$/
 /** Matches a streams application's topology topics, and the topics that Kafka Streams creates for foreign-key joins. */
-const STREAMS_TOPIC = /-topology(-offsets|-late)?$|-subscription-(registration|response)(-\d+)?-topic$/i
+const STREAMS_TOPIC =
+  /-topology(-offsets|-late|-erasures|-reset)?$|-subscription-(registration|response)(-\d+)?-topic$/i
 /** Matches settings that hold the state of a migration or reassignment, and so are meaningless in another cluster. */
 const TRANSIENT_SETTING = /^mirror\.|\.throttled\.replicas$/
 /** A broker runs this many deletions with a restore point at once. */
