@@ -33,7 +33,7 @@ it('previews, confirms and resets a stopped application', async () => {
         'shop will lose all its state and offsets. Its group and these topics will be deleted:',
         ...deleted.map((topic) => `  ${topic}`),
         'At its next start, it will read orders again.',
-        'orders no longer has its oldest records, so the state from these cannot be computed again. Start with the option from, or incomplete results will replace complete ones.',
+        'orders no longer has its oldest records, so the state from these cannot be computed again. Start with the option from: a worker refuses to replace complete results with incomplete ones.',
         'Its results stay in counts, and will be written there again.',
       ],
     },
@@ -45,7 +45,8 @@ it('previews, confirms and resets a stopped application', async () => {
   const principal = `User:${login.user}`
   await admin.acls.create([{ resourceType: 'group', resourceName: 'shop', principal, operation: 'delete' }])
   expect(jsonLines(await reset('shop', '--yes', '--json'))).toEqual([{ application: 'shop', deleted, kept: [] }])
-  await using again = await app.run({ ...login.connection, stateDir, until: 'end' })
+  await expect(app.run({ ...login.connection, stateDir })).rejects.toThrow('shop was reset')
+  await using again = await app.run({ ...login.connection, stateDir, until: 'end', onOutOfRange: 'earliest' })
   await again.finished
   expect((await cluster.records('counts')).slice(3).map(({ value }) => value)).toEqual(['{"n":1}', '{"n":2}'])
 })

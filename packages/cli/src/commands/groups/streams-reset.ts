@@ -34,7 +34,7 @@ async function describeGaps(admin: Admin, inputs: readonly string[]): Promise<st
   const firsts = await Promise.all(inputs.map((topic) => admin.topicOffsets(topic, 'earliest')))
   return inputs.flatMap((topic, at) => {
     if (firsts[at]?.some(Boolean) === true)
-      return `${topic} no longer has its oldest records, so the state from these cannot be computed again. Start with the option from, or incomplete results will replace complete ones.`
+      return `${topic} no longer has its oldest records, so the state from these cannot be computed again. Start with the option from: a worker refuses to replace complete results with incomplete ones.`
     return firsts[at]?.includes(null) === true ? `It is unknown whether ${topic} still has its oldest records.` : []
   })
 }

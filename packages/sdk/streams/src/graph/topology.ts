@@ -100,6 +100,11 @@ export function lateTopic(application: string): string {
   return `${topologyTopic(application)}-late`
 }
 
+/** An empty topic that a reset leaves behind, so that the next start knows that the outputs have earlier results. */
+export function resetTopic(application: string): string {
+  return `${topologyTopic(application)}-reset`
+}
+
 /** Whether a sub-topology writes to the `lateTopic`. With `from`, its streams can find records late too. */
 export function keepsLate({ from }: Pick<Topology, 'from'>, part: Pick<SubTopology, 'nodes'>): boolean {
   const isStream = (node: Node): boolean => node.kind === 'source' && node.role === 'stream'

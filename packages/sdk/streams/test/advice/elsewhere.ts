@@ -8,6 +8,7 @@ export const FOLLOWED_ELSEWHERE: Readonly<Record<string, string>> = {
   'After a reset, X would count': 'neither a bounded run nor a reset miscounts an output',
   'Run "X", and repeat the reset.': 'neither a bounded run nor a reset miscounts an output',
   'Choose a later from.': 'does not start from a time whose records may have been deleted',
+  'Set from to a time': 'does not replace complete results after a reset if their input has lost records',
   'To start with the records that remain': 'does not start from a time whose records may have been deleted',
   'To reprocess from that time': 'starts from a time only after a reset, and keeps leaving out earlier events',
   'To continue with the state, remove the option from.': 'starts from a time only after a reset, and keeps leaving',

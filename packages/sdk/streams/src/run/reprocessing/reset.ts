@@ -2,10 +2,10 @@ import { ErrorCode, listText, MillraceError, namedCommand, pluralize } from '@mi
 import { type Client, KafkaError, type TopicListing } from '@millrace/client'
 import type { StoredVersion } from '../../graph/history.ts'
 import { Lineage } from '../../graph/lineage.ts'
-import { lateTopic, topologyTopic } from '../../graph/topology.ts'
+import { lateTopic, resetTopic, topologyTopic } from '../../graph/topology.ts'
 import { erasureTopic } from '../erasure/erasure-log.ts'
 import { processedTopic } from '../resume/processed-offsets.ts'
-import { findTopics } from '../topics.ts'
+import { createTopics, findTopics } from '../topics.ts'
 import { storedVersion } from '../versions/stored-topology.ts'
 
 /** What a reset of an application deletes, and what it leaves. */
@@ -75,6 +75,7 @@ function inDeletionOrder(application: string, ofSteps: readonly string[]): strin
  */
 export async function resetApplication(client: Client, { application, topics }: ResetPlan): Promise<void> {
   const { admin } = client
+  await createTopics(client, [{ name: resetTopic(application), partitions: 1 }])
   // The broker refuses this while a worker runs, or without the permission. Nothing is lost until then.
   await admin.groups.delete(application).catch((error: unknown) => {
     if (!(error instanceof KafkaError && error.code === ErrorCode.GROUP_ID_NOT_FOUND)) throw error

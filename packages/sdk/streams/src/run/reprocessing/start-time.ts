@@ -3,7 +3,7 @@ import { MillraceError, namedCommand, pluralize } from '@millrace/base'
 import { AuthorizationError, type Client, type NewOffset } from '@millrace/client'
 import { describe, type Description } from '../../graph/describe.ts'
 import { Lineage } from '../../graph/lineage.ts'
-import type { Topology } from '../../graph/topology.ts'
+import { resetTopic, type Topology } from '../../graph/topology.ts'
 import { parseRetention } from '../commit/written-topics.ts'
 import { leaderless } from '../input/logs.ts'
 import type { RunSettings } from '../options.ts'
@@ -44,8 +44,9 @@ interface RetentionDeps {
   readonly settings: Pick<RunSettings, 'clock'>
 }
 
-/** Throws if an input may have lost records since `from`, so that partial results would replace complete ones. */
+/** Throws if an input may have lost records since the start, so that partial results would replace complete ones. */
 export async function checkRetained({ world, client, topology, settings }: RetentionDeps): Promise<void> {
+  if (topology.from === undefined) return checkWhole(client, topology)
   const { outputs } = new Lineage(describe(topology))
   const now = settings.clock?.now() ?? world.wallMs()
   for (const [topic, from] of startTimes(topology)) {
@@ -62,6 +63,29 @@ export async function checkRetained({ world, client, topology, settings }: Reten
         'REQUEST_REFUSED',
         `${topology.name} may miss events since ${new Date(from).toISOString()}: partition ${partition} of ${topic} has lost its first ${pluralize(first, 'record')}, and ${reason} that time.`,
         { fix: "Choose a later from. To start with the records that remain, set onOutOfRange to 'earliest' once." },
+      )
+    }
+  }
+}
+
+/** Without `from`, an application that was reset needs all records from which it has computed results before. */
+async function checkWhole({ admin }: Client, topology: Topology): Promise<void> {
+  // Unlike a lookup by name, the list works for a user whose ACLs name each internal topic.
+  if ((await admin.listTopics()).every(({ name }) => name !== resetTopic(topology.name))) return
+  const lineage = new Lineage(describe(topology))
+  const { outputs } = lineage
+  for (const topic of startTimes({ ...topology, from: 0 }).keys()) {
+    const hasResults = lineage.downstream([topic]).some((node) => outputs.includes(node.topic ?? ''))
+    if (outputs.includes(topic) || !hasResults || lineage.countingFrom(topic).length === 0) continue
+    for (const [partition, first] of (await admin.topicOffsets(topic, 'earliest')).entries()) {
+      if (first === null) throw leaderless(topic, partition)
+      if (first === 0) continue
+      throw new MillraceError(
+        'REQUEST_REFUSED',
+        `${topology.name} was reset, and would replace complete results with incomplete ones: partition ${partition} of ${topic} has lost its first ${pluralize(first, 'record')}.`,
+        {
+          fix: "Set from to a time since which the topic has all events. To start with the records that remain, set onOutOfRange to 'earliest' once.",
+        },
       )
     }
   }

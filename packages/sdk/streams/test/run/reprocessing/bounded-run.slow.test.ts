@@ -140,6 +140,38 @@ it.for(['end', undefined] as const)(
   },
 )
 
+it.for([1, 2])(
+  'waits for no backlog that onOutOfRange has skipped in an input of %i partitions',
+  async (partitions) => {
+    await using cluster = await startCluster({ topics: { in: { ...KEPT, partitions }, out: KEPT } })
+    const app = streams('app', { idle: '200ms' })
+    const events = app.stream('in')
+    events.aggregate('totals', { n: count() })
+    events
+      .repartition('spread')
+      .window({ tumbling: '1d' })
+      .aggregate('daily', { n: count() }, { emit: 'onClose' })
+      .map(({ n }) => n)
+      .to('out')
+    const send = (daysAgo: number[]) =>
+      cluster.send(
+        'in',
+        daysAgo.map((days) => ({ ...event(days), partition: partitions - 1 })),
+      )
+    await send([9])
+    expect(await runToEnd(cluster, app, { clock: { now: () => event(9).timestamp + 1_000 } })).toEqual([])
+    await send([8, 7])
+    await cluster.client.admin.deleteRecords('in', partitions - 1, 2)
+    await using worker = await startWorker(cluster, app, { stateDir: await stateFolder(), onOutOfRange: 'latest' })
+    const offsets = () => cluster.client.admin.groups.offsets('app')
+    const skipped = expect.objectContaining({ topic: 'in', partition: partitions - 1, offset: 3 }) as unknown
+    await expect.poll(offsets, { timeout: 15_000 }).toContainEqual(skipped)
+    await worker.close()
+    await runToEnd(cluster, app)
+    expect(await cluster.records('out')).toMatchObject([{ value: '1' }])
+  },
+)
+
 it('ends although producers continue, also behind joins and asynchronous steps', async () => {
   const keys = Array.from({ length: 30 }, (_, at) => `k${at}`)
   const rows = { partitions: 2, records: keys.map((key) => ({ key, value: '"k0"' })) }
@@ -271,6 +303,33 @@ it('does not start from a time whose records may have been deleted', async () =>
   expect(await runToEnd(cluster, daily(), { from: from + DAY })).toEqual(['a 5: 1'])
   await reset(cluster)
   expect(await runToEnd(cluster, daily(), { from, onOutOfRange: 'earliest' })).toEqual(['a 5: 1', 'a 9: 1'])
+})
+
+it('does not replace complete results after a reset if their input has lost records', async () => {
+  const records = [event(9), event(9), event(5)]
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, records }, out: KEPT } })
+  expect(await runToEnd(cluster, daily())).toEqual(['a 5: 1', 'a 9: 2'])
+  await reset(cluster)
+  await cluster.client.admin.deleteRecords('in', 0, 1)
+  for (const _ of ['first', 'second'])
+    await expect(runToEnd(cluster, daily())).rejects.toThrow('partition 0 of in has lost its first 1 record')
+  expect(await runToEnd(cluster, daily(), { from: TODAY - 8 * DAY })).toEqual(['a 5: 1'])
+  await reset(cluster)
+  expect(await runToEnd(cluster, daily(), { onOutOfRange: 'earliest' })).toEqual(['a 5: 1', 'a 9: 1'])
+  expect(await runToEnd(cluster, daily())).toEqual([])
+})
+
+it('starts on such an input if the application is new, or writes no results that count its records', async () => {
+  await using cluster = await startCluster({ topics: { in: { ...KEPT, records: [event(9), event(5)] }, out: KEPT } })
+  await cluster.client.admin.deleteRecords('in', 0, 1)
+  expect(await runToEnd(cluster, daily())).toEqual(['a 5: 1'])
+  const [copying, counting] = [streams('app'), streams('app')]
+  copying.stream('in').to('out')
+  counting.stream('in').aggregate('totals', { n: count() })
+  await reset(cluster)
+  expect(await runToEnd(cluster, copying)).toEqual([event(5).value])
+  await reset(cluster)
+  expect(await runToEnd(cluster, counting)).toEqual([])
 })
 
 it('refuses such a time too if an operator has set the offsets to it', async () => {
