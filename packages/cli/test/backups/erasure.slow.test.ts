@@ -1,6 +1,11 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { text } from '@millrace/client'
 import { assembleBatch, encodeBatch, recordsSection } from '@millrace/records'
+import { count, streams } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { connectTo, run } from '../command.ts'
 import { contents, erase, ERASED, KEPT, searchDirectory, searchNodes, WAIT, withoutErased } from '../erased-files.ts'
 import { RARE_POINTS, Site, TIERED, until } from '../restore-site.ts'
@@ -159,4 +164,50 @@ test('an unreadable batch holds back the erasure until it is deleted, and no res
   const { stdout, stderr } = await site.restore(lenient, '--topic', 'local', '--at', before, '--allow-missing')
   expect(stdout + stderr).toContain('offsets 0 to 0')
   await expectErased(lenient, [`0@1 grace=${KEPT}`], ['local'])
+})
+
+test('the receipt says that an earlier point has the old results of rekeyed steps, and a reset corrects them', async () => {
+  const site = new Site()
+  const stateDir = await mkdtemp(join(tmpdir(), 'millrace-erase-'))
+  onTestFinished(() => rm(stateDir, { recursive: true, force: true }))
+  const few = { ...properties, 'offsets.topic.num.partitions': '1', 'transaction.state.log.num.partitions': '1' }
+  const table = { configs: { 'cleanup.policy': 'compact' } }
+  const cluster = await site.cluster({ topics: { people: table, orders: table }, properties: few })
+  const app = streams('shop')
+  const people = app.table('people', { value: text })
+  people
+    .groupBy(() => 'all')
+    .aggregate('total', { n: count() })
+    .to('total')
+  app
+    .table('orders', { value: text })
+    .join('buyers', people, { key: (buyer) => buyer }, (_, name) => name)
+    .to('buyers', text)
+  const results = async (source: TestCluster): Promise<unknown> => {
+    const records = [...(await source.records('total')), ...(await source.records('buyers'))]
+    return Object.fromEntries(records.map(({ key, value }) => [key, value]))
+  }
+  const catchUp = async ({ connection }: TestCluster) =>
+    (await app.run({ ...connection, stateDir, until: 'end' })).finished
+  await cluster.send('people', PEOPLE)
+  await cluster.send('orders', [{ key: 'order', value: 'ada' }])
+  await catchUp(cluster)
+  await cluster.client.admin.backUpCluster()
+  const before = new Date(cluster.now()).toISOString()
+  await using worker = await app.run({ ...cluster.connection, stateDir })
+  const options = ['--topic', 'people', '--key', 'ada', '--application', 'shop']
+  const { stdout } = await run(['erase', '--yes', ...options, ...connectTo(cluster)])
+  await expect.poll(() => results(cluster), WAIT).toEqual({ all: '{"n":1}', order: null })
+  await worker.close()
+  await cluster.close()
+
+  const restored = await site.cluster({ properties: few })
+  await site.report(restored, '--at', before)
+  await catchUp(restored)
+  expect(await results(restored)).toEqual({ all: '{"n":2}', order: ERASED })
+  expect(await run(['streams', 'reset', 'shop', '--yes', ...connectTo(restored)])).toMatchObject({ code: 0 })
+  await restored.client.admin.deleteTopics(['total', 'buyers'])
+  await catchUp(restored)
+  expect(await results(restored)).toEqual({ all: '{"n":1}' })
+  expect(stdout).toContain('millrace streams reset shop')
 })

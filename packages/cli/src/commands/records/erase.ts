@@ -81,9 +81,12 @@ export async function erase(flags: EraseFlags): Promise<void> {
         ? error
         : partlyDone(`${pluralize(ids.length, 'erasure was', 'erasures were')} recorded.`, error)
     }
-    printAll(await (flags.wait ? awaitReceipts(client, ids) : describe(client, ids)), flags)
-    for (const plan of applications)
-      printApplication(plan, await whileWaiting(plan, (onWait) => purgeState(client, plan, { onWait })), flags)
+    const receipts = await (flags.wait ? awaitReceipts(client, ids) : describe(client, ids))
+    printAll(receipts, flags)
+    for (const plan of applications) {
+      const workers = await whileWaiting(plan, (onWait) => purgeState(client, plan, { onWait }))
+      printApplication(plan, { workers, receipts }, flags)
+    }
   })
 }
 

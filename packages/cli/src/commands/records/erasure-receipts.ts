@@ -88,8 +88,12 @@ function problemsOf({ problems }: ErasureStatus): string[] {
   return problems.map(({ broker, message }) => `Broker ${broker}: ${displayName(message)}`)
 }
 
-/** Prints the receipt of an application whose `workers` have purged their files. */
-export function printApplication(plan: StateErasurePlan, workers: number, { json }: StatusFlags): void {
+/** Prints the receipt of an application whose `workers` have purged their files after the `receipts` of its topics. */
+export function printApplication(
+  plan: StateErasurePlan,
+  { workers, receipts }: { readonly workers: number; readonly receipts: readonly ErasureStatus[] },
+  { json }: StatusFlags,
+): void {
   const { application, steps, outputs, uncovered, droppedTopics } = plan
   const finishedAt = Date.now()
   if (json === true) return printJson({ application, finishedAt, steps, outputs, workers, uncovered, droppedTopics })
@@ -97,6 +101,11 @@ export function printApplication(plan: StateErasurePlan, workers: number, { json
     `Finished ${isoTime(finishedAt)}: the files and snapshots of ${pluralize(workers, 'running worker')} are clean. A stopped worker cleans its files when it starts.`,
     ...coverageOf(plan),
   ]
+  const hasUncovered = uncovered.steps.length + uncovered.topics.length > 0
+  if (hasUncovered && receipts.some(({ backupsExpireAt }) => backupsExpireAt !== null))
+    lines.push(
+      `In an earlier restore point, what is not covered still has the erased rows in its totals and joins. If you restore one, run millrace streams reset ${application}, and empty the outputs.`,
+    )
   print(`Erasure in the streams application ${application}\n  ${lines.join('\n  ')}\n`)
 }
 
