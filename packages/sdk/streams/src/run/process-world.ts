@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { constants, existsSync, realpathSync } from 'node:fs'
 import { copyFile, link, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { PROCESS_CLOCK } from '@millrace/client/internal'
 import { ClassicLevel } from 'classic-level'
 import type { Database, World } from './world.ts'
@@ -26,9 +26,22 @@ export const PROCESS: World = {
   },
 }
 
+/**
+ * The databases that this process has open. LevelDB refuses to open one twice, but it then closes a descriptor of the
+ * lock file, and with that POSIX releases the lock against other processes.
+ */
+const OPEN_PATHS = new Set<string>()
+
 async function openDatabase(directory: string): Promise<Database> {
-  const level = new ClassicLevel<Buffer, Buffer>(directory, { keyEncoding: 'buffer', valueEncoding: 'buffer' })
-  await level.open().catch((error: Error) => Promise.reject((error.cause ?? error) as Error))
+  const path = resolve(directory)
+  if (OPEN_PATHS.has(path)) throw Object.assign(new Error(`${path} is already open`), { code: 'LEVEL_LOCKED' })
+  const level = new ClassicLevel<Buffer, Buffer>(path, { keyEncoding: 'buffer', valueEncoding: 'buffer' })
+  OPEN_PATHS.add(path)
+  await level.open().catch((error: Error) => {
+    OPEN_PATHS.delete(path)
+    throw error.cause ?? error
+  })
+  level.once('closed', () => OPEN_PATHS.delete(path))
   return {
     get isOpen() {
       return level.status === 'open'
