@@ -16,6 +16,7 @@ import {
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { filesWith } from '../../../../test-e2e/src/features/erasure/files.ts'
+import { PROCESS } from '../../../sdk/streams/src/run/process-world.ts'
 import { connectTo, jsonLines, run } from '../command.ts'
 import { erase, ERASED, KEPT, searchNodes, WAIT } from '../erased-files.ts'
 
@@ -319,4 +320,46 @@ test('a foreign-key join loses a left row that is in an added partition', async 
   await erase(cluster, '--topic', 'orders', '--key', '1', '--application', 'shop')
   expect(await searchNodes(cluster, [1])).toEqual([])
   expect(await rows(cluster, 'joined')).toEqual({ 2: `${KEPT} buyer` })
+})
+
+test('the snapshots of a task that a new version has merged into another one are deleted', async () => {
+  const { cluster, directory, startWorker } = await start({ topics: { visits: { partitions: 2 }, people: COMPACTED } })
+  const [before, after] = [streams('shop'), streams('shop')]
+  for (const app of [before, after]) {
+    const [people, visits] = [app.table('people', { value: text }), app.stream('visits', { value: text })]
+    visits.aggregate('names', NAMES)
+    if (app === after) visits.join('known', people, {}, (_, name) => name).to('known', text)
+  }
+  for (const topic of ['people', 'visits']) await cluster.send(topic, TEXTS)
+  const snapshots = { to: join(directory, 'snapshots'), every: '1s' } as const
+  const first = await startWorker(before, 'state', { snapshots })
+  const found = (value = ERASED): string[] => filesWith(value, [directory]).filter((path) => path.includes('snapshots'))
+  for (const task of ['people', 'visits']) await expect.poll(() => found().join(), WAIT).toContain(`/${task}-`)
+  await first.close()
+  await startWorker(after, 'state', { snapshots })
+  await erase(cluster, '--topic', 'people', '--topic', 'visits', '--key', 'ada', '--application', 'shop')
+  expect(found()).toEqual([])
+  await expect.poll(() => found(KEPT), WAIT).not.toEqual([])
+})
+
+test('the global tables are loaded again if their purge fails', async () => {
+  const { cluster, startWorker } = await start({ topics: { people: COMPACTED, visits: {} } })
+  const app = streams('shop')
+  const people = app.globalTable('people', { value: text })
+  app
+    .stream('visits', { value: text })
+    .join('known', people, { key: (_, { key }) => key }, (_, name) => name)
+    .to('known', text)
+  await cluster.send('people', TEXTS)
+  await startWorker(app, 'state')
+  // Another worker that shares the directory deletes the copy while the state is closed.
+  const { rename, remove } = PROCESS.disk
+  const spy = vi.spyOn(PROCESS.disk, 'rename').mockImplementation(async (from, to) => {
+    if (from.endsWith('global@0@purge')) await remove(from).then(() => spy.mockRestore())
+    return rename(from, to)
+  })
+  await erase(cluster, '--topic', 'people', '--key', 'ada', '--application', 'shop')
+  expect(vi.isMockFunction(PROCESS.disk.rename)).toBe(false)
+  await cluster.send('visits', TEXTS)
+  await expect.poll(() => rows(cluster, 'known'), WAIT).toEqual({ adam: KEPT })
 })

@@ -2,7 +2,8 @@ import { isAuthorizationError } from '@millrace/client'
 import type { ClientTimer } from '@millrace/client/internal'
 import type { Members } from '../assignment/members.ts'
 import { coalesce } from '../coalesce.ts'
-import type { Snapshots } from '../state/snapshots.ts'
+import { deleteOtherSnapshots, type Snapshots } from '../state/snapshots.ts'
+import type { Standbys } from '../state/standby.ts'
 import type { State } from '../state/state.ts'
 import type { StateCleaner } from '../state/state-cleaner.ts'
 import type { TaskDeps } from '../tasks/task-deps.ts'
@@ -17,7 +18,7 @@ const DENIED_MS = 60_000
 export interface ErasableWorker {
   readonly runners: ReadonlyMap<string, ErasableTask>
   readonly stopping: { readonly size: number }
-  readonly standbys: { readonly all: readonly { readonly id: string; readonly purgeId: string | undefined }[] }
+  readonly standbys: Standbys
   readonly globals: { purge(purgeId: string): Promise<boolean> }
   readonly copies: StateCleaner
   readonly members: Pick<Members, 'id'>
@@ -109,12 +110,19 @@ export class WorkerErasures {
     const isReported = (report: Report | undefined): boolean =>
       report !== undefined && tasks.every((task) => report.tasks.includes(task))
     const due = requests.filter(([id, { kind }]) => kind === 'purge' && !isReported(this.log.reports(id).get(member)))
-    if ((purgeId === this.purgedAsOf && due.length === 0) || !(await purge(worker, purgeId))) return
+    if ((purgeId === this.purgedAsOf && due.length === 0) || !(await purgeWorker(worker, purgeId))) return
     this.purgedAsOf = purgeId
-    if (due.length > 0)
-      await this.log.write(
-        due.map(([id]): Entry => [[id, member], this.createReport(tasks.filter((task) => worker.runners.has(task)))]),
-      )
+    if (due.length === 0) return
+    await this.deleteOtherSnapshots()
+    const report = this.createReport(tasks.filter((task) => worker.runners.has(task)))
+    await this.log.write(due.map(([id]): Entry => [[id, member], report]))
+  }
+
+  /** Deletes the snapshots that no task of this version would replace. */
+  private async deleteOtherSnapshots(): Promise<void> {
+    const { topology, counts, settings } = this.deps
+    const tasks = topology.parts.flatMap((part) => (part.stores.length > 0 ? taskIds(part, counts) : []))
+    if (settings.snapshots !== null) await deleteOtherSnapshots(settings.snapshots.storage, topology.name, tasks)
   }
 
   private createReport(tasks: readonly string[]): Report {
@@ -131,14 +139,17 @@ export class WorkerErasures {
 }
 
 /** Purges what no task uses. Returns whether all files of the worker are as of this purge. */
-async function purge(
+export async function purgeWorker(
   { runners, stopping, standbys, globals, copies }: ErasableWorker,
   purgeId: string,
 ): Promise<boolean> {
   const isPurged = ({ running }: ErasableTask): boolean =>
     running?.state.position.purgeId === purgeId && (running.snapshots === null || running.snapshots.purgeId === purgeId)
   const areUsersPurged = (): boolean =>
-    stopping.size === 0 && runners.values().every(isPurged) && standbys.all.every((own) => own.purgeId === purgeId)
+    stopping.size === 0 &&
+    !standbys.isStopping &&
+    runners.values().every(isPurged) &&
+    standbys.all.every((own) => own.purgeId === purgeId)
   if (!(await globals.purge(purgeId)) || !areUsersPurged()) return false
   await copies.purge(purgeId, (name) => runners.has(name) || standbys.all.some(({ id }) => id === name))
   // A task may have started meanwhile, with files that were skipped for that reason.

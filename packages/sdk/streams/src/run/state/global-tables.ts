@@ -48,7 +48,7 @@ interface GlobalTablesDeps extends Omit<TaskDeps, 'global'> {
 export class GlobalTables {
   private readonly counts = new Map<string, number>()
   private readonly deps: GlobalTablesDeps
-  private readonly state: State
+  private state: State
   private readonly task: Task
   private readonly prepare: ReturnType<typeof preparation>
   private readonly events = new EventEmitter().setMaxListeners(0)
@@ -82,7 +82,7 @@ export class GlobalTables {
       // only its own record.
       checksState: settings.onError !== 'fail',
       host: {
-        read: (store, key) => state.get(store, key),
+        read: (store, key) => this.state.get(store, key),
         keys: () => [],
         global: (name) => this.store(name),
         send: ({ topic }) => {
@@ -196,6 +196,11 @@ export class GlobalTables {
 
   /** A topic that is not compacted has no tombstones for its erased keys, so the tables start empty. */
   private async clearForPurge(): Promise<void> {
+    // A purge that has failed leaves the state closed.
+    if (!this.state.isOpen) {
+      this.state = await openFree(this.deps)
+      this.task.forget()
+    }
     const { state, deps } = this
     const { purgeId } = deps.erasures
     if (purgeId === undefined || purgeId === state.position.purgeId) return

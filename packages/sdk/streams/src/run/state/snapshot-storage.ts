@@ -11,7 +11,7 @@ export interface SnapshotStorage {
   put(name: string, content: Uint8Array): Promise<void>
   /** Reads an object. Resolves with null if there is none with this name. */
   get(name: string): Promise<Uint8Array | null>
-  /** The names of all objects in a directory. */
+  /** The names of all objects in a directory, and those of its subdirectories or of the objects in them. */
   list(directory: string): Promise<readonly string[]>
   /** Deletes objects, if they exist. */
   delete(names: readonly string[]): Promise<void>
@@ -28,7 +28,8 @@ export class DirectoryStorage implements SnapshotStorage {
   async put(name: string, content: Uint8Array): Promise<void> {
     const path = join(this.path, name)
     await mkdir(dirname(path), { recursive: true })
-    const part = join(this.path, `.part-${randomUUID()}`)
+    // If a crash leaves this file, it is listed, and so deleted like any object that no snapshot uses.
+    const part = `${path}.part-${randomUUID()}`
     try {
       // Sync before renaming, so that the file is complete even after a power failure.
       await writeFile(part, content, { flush: true })

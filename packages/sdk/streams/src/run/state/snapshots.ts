@@ -41,6 +41,8 @@ const CONCURRENCY = 8
 /** The backoff after a failure. */
 const RETRY_MS = 60_000
 const ENDING_MS = 500
+/** Captures the task ID, which follows the application's name. */
+const TASK_DIRECTORY = /^[^/]+\/([^/]+-\d+)(?:\/|$)/
 
 /** The snapshots of one task. */
 export class Snapshots {
@@ -225,7 +227,10 @@ export class Snapshots {
   /** Lists the names of the manifests, newest first. */
   private async manifests(): Promise<string[]> {
     const names = await this.options.storage.list(`${this.options.directory}/manifests`)
-    return names.toSorted().toReversed()
+    return names
+      .filter((name) => name.endsWith('.json'))
+      .toSorted()
+      .toReversed()
   }
 
   private async manifest(name: string): Promise<Manifest | null> {
@@ -255,6 +260,18 @@ export class Snapshots {
   private warn(error: unknown, what: string): void {
     this.options.log.warn({ task: this.options.directory, error }, what)
   }
+}
+
+/** Deletes the snapshots of all but these tasks. Earlier versions of the application may have had others. */
+export async function deleteOtherSnapshots(
+  storage: SnapshotStorage,
+  application: string,
+  tasks: readonly string[],
+): Promise<void> {
+  const stored = (await storage.list(application)).flatMap((name) => TASK_DIRECTORY.exec(name)?.[1] ?? [])
+  for (const task of new Set(stored).difference(new Set(tasks)))
+    for (const kind of ['manifests', 'files'])
+      await storage.delete(await storage.list(`${application}/${task}/${kind}`))
 }
 
 /** Deletes a temporary copy. Errors are ignored, because workers delete leftovers at startup. */

@@ -118,6 +118,11 @@ export class Standbys {
     return [...this.running.values()]
   }
 
+  /** Whether a standby that has been ended still has its state open. */
+  get isStopping(): boolean {
+    return this.ending.size > 0
+  }
+
   /** Keeps standbys of exactly these tasks from now on. */
   assign(wanted: ReadonlySet<string>): void {
     for (const task of this.running.keys()) if (!wanted.has(task)) void this.end(task)

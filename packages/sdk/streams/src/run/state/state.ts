@@ -252,22 +252,24 @@ export class State implements AsyncDisposable {
    * the entries are copied into a new database. The caller must not read or write the state until this resolves.
    */
   async purge(purgeId: string | undefined, signal?: AbortSignal): Promise<void> {
-    if (purgeId === undefined || purgeId === this.position.purgeId) return
+    if (purgeId === undefined) return
     const { world, path } = this
+    // A state from a snapshot can be purged although a crash has left older copies beside it.
+    await removeAuxiliary(world, path)
+    if (purgeId === this.position.purgeId) return
     const copy = `${path}${SUFFIX_SEPARATOR}purge`
     const position = { ...this.position, purgeId }
-    await removeAuxiliary(world, path)
-    await this.copyEntries(copy, position, signal)
+    const writes = await this.copyEntries(copy, position, signal)
     await this.whileClosed(async () => {
       // The old files go first, so that no crash leaves them beside a state that counts as purged.
       await removeDirectory(world, path)
       await world.disk.rename(copy, path)
+      this.writes = writes
     }).catch(async (error: unknown) => {
       await this.database.close()
       throw stateError(path, 'purged', error, true)
     })
     this.position = position
-    this.writes = await countWrites(this.database)
   }
 
   async close(): Promise<void> {
@@ -294,12 +296,14 @@ export class State implements AsyncDisposable {
         await run()
       } finally {
         await this.reopen()
+        await this.checkReopened()
       }
     }
     await (this.pause = closeAndRun()).finally(() => (this.pause = null))
   }
 
-  private async copyEntries(directory: string, position: StatePosition, signal?: AbortSignal): Promise<void> {
+  /** Resolves with the number of writes that the copy has had. */
+  private async copyEntries(directory: string, position: StatePosition, signal?: AbortSignal): Promise<number> {
     const read = async (range: KeyRange): Promise<{ key: Buffer; value: Buffer }[]> =>
       (await this.query(() => this.database.entries(range))).map(([key, value]) => ({ key, value }))
     const copy = await this.world.disk.openDatabase(directory)
@@ -314,6 +318,7 @@ export class State implements AsyncDisposable {
         await write(page.map(({ key, value }) => [key, value]))
       }
       await write([[POSITION, Buffer.from(JSON.stringify(position))]])
+      return writes
     } finally {
       await copy.close()
     }
@@ -329,6 +334,13 @@ export class State implements AsyncDisposable {
         if (errorCode(error) !== 'LEVEL_LOCKED' || tries === REOPEN_TRIES) throw openError(this.path, error)
         await sleep(this.world, REOPEN_MS)
       }
+  }
+
+  /** A closed database is not locked, so a worker that shares the directory may have deleted it as unused. */
+  private async checkReopened(): Promise<void> {
+    if ((await countWrites(this.database).catch(() => null)) === this.writes) return
+    await this.database.close()
+    throw stateError(this.path, 'reopened', 'another worker has deleted or changed it', true)
   }
 
   private async query<T>(read: () => Promise<T>): Promise<T> {
@@ -380,7 +392,10 @@ export async function removeAuxiliary(world: World, path: string): Promise<void>
 /** Renames a directory before it deletes it, so that nobody can take a part of its files for the whole. */
 async function removeDirectory(world: World, path: string): Promise<void> {
   const away = `${path}${SUFFIX_SEPARATOR}deleted-${world.uuid()}`
-  await world.disk.rename(path, away)
+  await world.disk.rename(path, away).catch((error: unknown) => {
+    // Another worker that shares the directory has deleted it.
+    if (errorCode(error) !== 'ENOENT') throw error
+  })
   await world.disk.remove(away)
 }
 

@@ -1,11 +1,12 @@
 import { existsSync } from 'node:fs'
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import fs, { readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import type { SnapshotStorage } from '@millrace/streams'
 import { describe, expect, it, vi } from 'vitest'
 import { PROCESS } from '../../../src/run/process-world.ts'
 import { DirectoryStorage } from '../../../src/run/state/snapshot-storage.ts'
-import { Snapshots } from '../../../src/run/state/snapshots.ts'
+import { deleteOtherSnapshots, Snapshots } from '../../../src/run/state/snapshots.ts'
 import type { State } from '../../../src/run/state/state.ts'
 import { storageContract } from './storage-contract.ts'
 import { LOG } from '../application.ts'
@@ -137,6 +138,33 @@ it('old snapshots are deleted with the objects that only they have', async () =>
   expect(await contentOf(copy)).toEqual([4000, 4000, 3999])
   const tables = (await readdir(join(directory, 'copy'))).filter((name) => name.endsWith('.ldb'))
   expect((await storage.list('app/task/files')).length).toBeLessThan(2 * tables.length + 6)
+})
+
+it('a purge deletes the file that a crash has left in the middle of an upload', async () => {
+  const directory = await stateFolder()
+  const storage = new DirectoryStorage(directory)
+  const rename = vi.spyOn(fs, 'rename').mockResolvedValue()
+  syncBuiltinESMExports()
+  try {
+    for (const name of ['files/hash', 'manifests/1.json']) await storage.put(`app/task/${name}`, Buffer.from('erased'))
+  } finally {
+    rename.mockRestore()
+    syncBuiltinESMExports()
+  }
+  const snapshots = snapshotsIn(storage)
+  await snapshots.begin('purge')
+  expect(snapshots.purgeId).toBe('purge')
+  const files = (await readdir(directory, { recursive: true, withFileTypes: true })).filter((entry) => entry.isFile())
+  expect(files.map(({ name }) => name)).toEqual([expect.stringContaining('1.json')])
+})
+
+it('the snapshots of other tasks are deleted, but not those of the named ones or of other applications', async () => {
+  const storage = new DirectoryStorage(await stateFolder())
+  const names = ['app/old-0/files/a', 'app/old-0/manifests/1.json', 'app/in-0/files/a', 'app-2/old-0/files/a', 'app/x']
+  for (const name of names) await storage.put(name, Buffer.of(1))
+  await deleteOtherSnapshots(storage, 'app', ['in-0'])
+  const exists = await Promise.all(names.map(async (name) => (await storage.get(name)) !== null))
+  expect(exists).toEqual([false, false, true, true, true])
 })
 
 it('a worker that lacks changes makes no snapshot', async () => {

@@ -20,6 +20,8 @@ export function storageContract(create: () => Promise<SnapshotStorage>): void {
     await storage.put('task/manifests/1.json', bytes('{}'))
     await storage.put('task/files/a', bytes('other content'))
     expect((await storage.list('task/files')).toSorted()).toEqual(names)
+    const inTask = (await storage.list('task')).map((name) => name.split('/')[1])
+    expect(new Set(inTask)).toEqual(new Set(['files', 'manifests']))
     expect(textOf(await storage.get('task/files/a'))).toBe('other content')
     expect(textOf(await storage.get('task/files/b'))).toBe('content of task/files/b')
     await storage.delete(names.slice(1))
