@@ -3,7 +3,6 @@ import type { ClientTimer } from '@millrace/client/internal'
 import type { Members } from '../assignment/members.ts'
 import { coalesce } from '../coalesce.ts'
 import { deleteOtherSnapshots, type Snapshots } from '../state/snapshots.ts'
-import type { Standbys } from '../state/standby.ts'
 import type { State } from '../state/state.ts'
 import type { StateCleaner } from '../state/state-cleaner.ts'
 import type { TaskDeps } from '../tasks/task-deps.ts'
@@ -18,7 +17,10 @@ const DENIED_MS = 60_000
 export interface ErasableWorker {
   readonly runners: ReadonlyMap<string, ErasableTask>
   readonly stopping: { readonly size: number }
-  readonly standbys: Standbys
+  readonly standbys: {
+    readonly all: readonly { readonly id: string; readonly purgeId: string | undefined }[]
+    readonly isStopping: boolean
+  }
   readonly globals: { purge(purgeId: string): Promise<boolean> }
   readonly copies: StateCleaner
   readonly members: Pick<Members, 'id'>
