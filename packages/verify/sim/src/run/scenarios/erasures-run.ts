@@ -35,7 +35,10 @@ export class ErasuresRun implements ScenarioRun {
   readonly #programs: ErasingPrograms
   readonly #working: Promise<void>
   readonly #chunk = new Uint8Array(CHUNK_BYTES + OVERLAP_BYTES)
-  /** The nodes whose disks may come back from a backup or from outside the cluster. They must only become clean. */
+  /**
+   * The nodes whose disks may come back from a backup, or from outside the cluster. A disk that was not mounted is
+   * outside too, because its node cannot tell that from a replacement. They must only become clean.
+   */
   readonly #returning: ReadonlySet<number>
 
   constructor(plan: Plan, erasures: ErasuresPlan, deps: ScenarioDeps) {
@@ -53,7 +56,9 @@ export class ErasuresRun implements ScenarioRun {
     this.#programs = new ErasingPrograms({ plan: erasures, process: this.#process, draw, trace: log })
     this.#working = this.#process.run(() => this.#programs.run())
     this.#returning = new Set(
-      plan.acts.flatMap((act) => (act.kind === 'restore' || act.kind === 'remove-broker' ? [act.node] : [])),
+      plan.acts.flatMap((act) =>
+        act.kind === 'restore' || act.kind === 'unmount' || act.kind === 'remove-broker' ? [act.node] : [],
+      ),
     )
     this.#watchReceipts()
   }
