@@ -216,6 +216,33 @@ test('a version without the step of an interrupted erasure runs, and the receipt
   expect(await searchNodes(cluster, [1], { text: Buffer.from('ada').toString('base64') + '"' })).toEqual([])
 })
 
+test('an erasure is refused for a wrong name, too many keys or a new version, and then repeated', async () => {
+  const { cluster, startWorker } = await start({ topics: { people: COMPACTED } })
+  const version = (steps: readonly string[]): App => {
+    const app = streams('shop')
+    const people = app.table('people', { value: text })
+    for (const step of steps) people.groupBy(() => 'all').aggregate(step, { n: count() })
+    return app
+  }
+  await cluster.send(
+    'people',
+    ['ada', 'other-1'].map((key) => ({ key, value: ERASED })),
+  )
+  const first = await startWorker(version([]), 'state')
+  const keys = ['ada', ...Array.from({ length: 10_000 }, (_, at) => `other-${at}`)].map((key) => Buffer.from(key))
+  const plan = (name: string, end?: number) =>
+    planStateErasure(cluster.client, name, { topics: ['people'], keys: keys.slice(0, end), prefixes: [] })
+  await expect(plan('shops', 1)).rejects.toThrow('shops has never run')
+  await expect(plan('shop')).rejects.toThrow('not 10001')
+  const outdated = await plan('shop', 1)
+  await first.close()
+  const second = await startWorker(version(['total']), 'state')
+  await expect(eraseState(cluster.client, outdated)).rejects.toThrow('runs another version')
+  expect(await second.store('people').get('other-1')).toBe(ERASED)
+  await eraseState(cluster.client, await plan('shop', 10_000))
+  expect(await Array.fromAsync(second.store('people').entries())).toEqual([])
+})
+
 test('two erasures of the same key both end', async () => {
   const { cluster, startWorker } = await start({ topics: { visits: {} } })
   const app = streams('shop')

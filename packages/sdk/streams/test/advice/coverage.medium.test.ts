@@ -14,7 +14,7 @@ it('a test follows each piece of advice in an error', () => {
 })
 
 it('the advice and the tests that are listed exist', () => {
-  const directories = ['streams/test', 'registry/test', '../../test-e2e/test']
+  const directories = ['streams/test', 'registry/test', '../cli/test/records', '../../test-e2e/test']
   const tests = directories.flatMap((directory) => readFiles(directory, /\.test\.ts$/))
   const isMissing = (name: string): boolean => !tests.some(([, text]) => text.includes(name))
   expect(Object.values(FOLLOWED_ELSEWHERE).filter(isMissing)).toEqual([])

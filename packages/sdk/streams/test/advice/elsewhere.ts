@@ -4,6 +4,13 @@ export const FOLLOWED_ELSEWHERE: Readonly<Record<string, string>> = {
   'Stop the other workers, and start this run again.': 'a bounded run and a reset are refused until the other workers',
   'Stop all workers, and repeat the reset.': 'a bounded run and a reset are refused until the other workers',
   'Grant it, and repeat the reset.': 'a reset changes nothing until its user may delete the group and all topics',
+  'Erase those rows instead.': 'an equal key of something else stays',
+  'Erase them from that topic too.': 'an equal key of something else stays',
+  'Name one of its inputs': 'an equal key of something else stays',
+  'Check its name.': 'an erasure is refused for a wrong name, too many keys or a new version',
+  'Divide them.': 'an erasure is refused for a wrong name, too many keys or a new version',
+  'Finish the upgrade, and repeat the erasure.':
+    'an erasure is refused for a wrong name, too many keys or a new version',
   'Pass the stream on directly': 'neither a bounded run nor a reset miscounts an output',
   'After a reset, X would count': 'neither a bounded run nor a reset miscounts an output',
   'Run "X", and repeat the reset.': 'neither a bounded run nor a reset miscounts an output',
