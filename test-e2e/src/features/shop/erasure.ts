@@ -1,4 +1,5 @@
 // The event in which a customer asks to be forgotten. The orders and invoices stay, because they have only the ID.
+import { join } from 'node:path'
 import { type Format, json, text } from '@millrace/client'
 import { expect } from 'vitest'
 import type { Customer, Reminder } from '../../../../examples/shop/src/records.ts'
@@ -25,7 +26,8 @@ export const CUSTOMER_ERASED: ShopEvent = {
     ]
     const { key, value } = customers.find((record) => record.value?.id === reminders[0]?.key) ?? expect.unreachable()
     const { id, email } = value ?? expect.unreachable()
-    const files = (): string[] => filesWith(email, [...site.running().map(({ data }) => data), deployment.directory])
+    const files = (): string[] =>
+      filesWith(email, [...site.running().map(({ data }) => data), join(deployment.directory, 'state')])
     expect(files()).not.toEqual([])
     await deployment.ready()
 
