@@ -1,7 +1,8 @@
 import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, onlyIf } from '@millrace/test-servers'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { idsOf } from '../../cdc/test/records.ts'
+import { SnapshotLock } from '../src/snapshot/lock.ts'
 import { committedStatus, type Flavour, useDatabase } from './databases.ts'
 
 /** The table size. It exceeds the connector's read-ahead, so the snapshot pauses before it starts the next table. */
@@ -25,6 +26,29 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await expect.poll(() => database.run(waiting)).toHaveLength(1)
     expect(idsOf(await run.take(ROWS, 20_000)).at(-1)).toBe(-1)
     await indexed
+  })
+
+  it.each(['minimal', 'extended'])('releases its %s locks for DDL that blocks the catalog', async (mode) => {
+    await database.empty('swapped')
+    await database.run(
+      'CREATE TABLE swapped._new (id int PRIMARY KEY) SELECT 2 AS id',
+      'CREATE TABLE swapped.orders (id int PRIMARY KEY) SELECT 1 AS id',
+    )
+    const renamed = Promise.withResolvers<unknown>()
+    // The statement locks the first table, and then waits for the snapshot's lock on the second.
+    using _ = vi.spyOn(SnapshotLock.prototype, 'take').mockImplementationOnce(async function (
+      this: SnapshotLock,
+      ...args
+    ) {
+      await this.take(...args)
+      renamed.resolve(database.run('RENAME TABLE swapped.orders TO swapped._old, swapped._new TO swapped.orders'))
+      const waiting = "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE LIKE '%metadata lock'"
+      await expect.poll(() => database.run(waiting)).toHaveLength(1)
+    })
+    const config = { 'snapshot.locking.mode': mode, 'table.include.list': 'swapped.orders' }
+    await using run = await database.source('swapped', config)
+    expect(idsOf(await run.take(1, 20_000))).toEqual([2])
+    await renamed.promise
   })
 
   it.each([

@@ -12,6 +12,8 @@ const RETRIABLE = ['ER_LOCK_WAIT_TIMEOUT', 'ER_NO_SUCH_TABLE', 'ER_BAD_DB_ERROR'
 const FIRST_WAIT_SECONDS = 1
 /** After a failed attempt to lock, the connector waits this many times as long as the attempt blocked writes. */
 const BACKOFF_FACTOR = 5
+const WATCH_MS = 200
+const IS_BLOCKED = "SELECT 1 FROM information_schema.PROCESSLIST WHERE ID = ? AND STATE LIKE 'Waiting for %lock'"
 
 /** Blocks writes while a snapshot starts, so that the binlog position and the rows are consistent. */
 export class SnapshotLock {
@@ -42,6 +44,22 @@ export class SnapshotLock {
       await pause(BACKOFF_FACTOR * seconds * 1000, { signal })
       signal.throwIfAborted()
     }
+  }
+
+  /**
+   * Runs queries on another connection while the lock is held. They can wait for DDL that waits for the lock, and the
+   * server cannot see that deadlock. So if they wait, this releases the lock, and resolves with null once they end.
+   */
+  async watch<T>(other: Database, query: () => Promise<T>): Promise<T | null> {
+    const { id } = await other.one<{ readonly id: number | string }>('SELECT CONNECTION_ID() AS id')
+    const result = query()
+    const ended = Promise.allSettled([result])
+    while ((await Promise.race([ended, pause(WATCH_MS)])) === undefined) {
+      if ((await this.database.rows(IS_BLOCKED, [id])).length === 0) continue
+      await this.release()
+      return result.then(() => null)
+    }
+    return result
   }
 
   async release(): Promise<void> {

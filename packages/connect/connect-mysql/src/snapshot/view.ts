@@ -57,16 +57,20 @@ export async function openView({ context, connect }: ViewDeps, options: ViewOpti
     lock?.take(async () => (await options.tables(database)).map(({ path }) => path), context.signal)
   await takeLock()
   let before = hasLock ? null : await options.tables(database)
+  const begin = async (): Promise<Pick<View, 'position' | 'tables'> & { readonly prepared: readonly unknown[] }> => ({
+    position: await beginView(database, { log: context.log, signal: context.signal, hasLock }),
+    prepared: waitsForPrepared ? await preparedTransactions(database) : [],
+    tables: await options.tables(database),
+  })
   for (let attempt = 1; ; attempt++) {
-    const position = await beginView(database, { log: context.log, signal: context.signal, hasLock })
-    const prepared = waitsForPrepared ? await preparedTransactions(database) : []
-    const tables = await options.tables(database)
-    if (lock !== null && mode === 'extended' && !(await holdTables(database, tables))) {
+    const begun = await (lock === null ? begin() : lock.watch(database, begin))
+    if (begun === null || (lock !== null && mode === 'extended' && !(await holdTables(database, begun.tables)))) {
       await database.run('ROLLBACK')
-      await lock.release()
+      await lock?.release()
       await takeLock()
       continue
     }
+    const { position, prepared, tables } = begun
     if (before === null || isDeepStrictEqual(before, tables) || attempt === MAX_ATTEMPTS) {
       const lacksPrepared = prepared.length > 0
       if (lacksPrepared) context.log.warn({ prepared }, PREPARED)
