@@ -54,6 +54,8 @@ export class JournalFiles {
   private active: JournalFile | null = null
   private full: JournalFile[] = []
   private free: JournalFile[] = []
+  /** The paths of closed files whose removal has failed. */
+  private readonly unremoved: string[] = []
   /** The bytes written in small groups since the last large group. */
   private smallBytes = Infinity
   private nextSlot = 0
@@ -166,13 +168,21 @@ export class JournalFiles {
   /** Removes each of the current files as soon as no replay needs it. */
   retire(): void {
     this.hasInherited = false
+    for (const path of this.unremoved.splice(0)) this.remove(path, () => undefined)
     for (const file of this.free.splice(0)) this.drop(file, () => undefined)
     for (const file of this.full) file.isRetired = true
     if (this.active !== null) this.active.isRetired = true
   }
 
   private drop(dropped: JournalFile, done: Done<void>): void {
-    dropped.file.close(() => this.options.disk.remove(dropped.path, done))
+    dropped.file.close(() => this.remove(dropped.path, done))
+  }
+
+  private remove(path: string, done: Done<void>): void {
+    this.options.disk.remove(path, (error) => {
+      if (error !== null && error.code !== 'ENOENT') this.unremoved.push(path)
+      done(error)
+    })
   }
 
   /** Closes all files, once the writes in progress complete. */

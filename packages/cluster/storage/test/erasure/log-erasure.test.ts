@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
-import { expect, test } from 'vitest'
+import { IoError } from '@millrace/base'
+import { expect, test, vi } from 'vitest'
 import { Eraser } from '../../src/index.ts'
 import { createLog, openDirectory, SMALL } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
@@ -34,4 +35,15 @@ test('a segment that an erasure has emptied expires on time after a restart', as
   const [found] = openDirectory(world).found.logs
   found?.configure(config)
   expect([99_000, 101_000].map((ageMs) => found?.applyRetention(1, writtenMs + ageMs))).toEqual([0, 1])
+})
+
+test('a journal file whose removal has failed is removed by the next attempt', async () => {
+  const world = new SimWorld(1)
+  const opened = openDirectory(world)
+  createLog(opened).log.append([keyedBatch('ada', 0, 1)], 1)
+  world.run(1_000_000)
+  vi.spyOn(world.disk, 'remove').mockImplementationOnce((path, done) => done(new IoError('EIO', path, 'I/O error')))
+  const eraseJournal = () => settled(world, opened.directory.erasure.eraseJournal())
+  await expect(eraseJournal()).rejects.toThrow('the file is not removed yet')
+  await eraseJournal()
 })
