@@ -96,7 +96,7 @@ export class FakeBroker implements BrokerContext {
   readonly erasures: BrokerContext['erasures'] = {
     erase: async () => ({ errorCode: ErrorCode.NONE, errorMessage: null, keepsTombstones: false }),
     describe: async () => [],
-    filter: (_log, batches) => [...batches],
+    filter: (_log, batch) => batch,
   }
   checkpoint = (done: (error: null) => void): void => done(null)
   readonly demotedFollowers = (): [] => []
