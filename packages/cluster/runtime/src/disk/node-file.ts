@@ -1,5 +1,4 @@
-import { futimesSync } from 'node:fs'
-import { fstatSync } from 'node:fs'
+import { fstatSync, futimesSync } from 'node:fs'
 import { setImmediate } from 'node:timers'
 import { IoError } from '@millrace/base'
 import type { Done, File, OpenMode } from '@millrace/base'
