@@ -1704,6 +1704,12 @@ importers:
       '@types/pg':
         specifier: ^8.23.1
         version: 8.23.1
+      ajv:
+        specifier: ^8.21.0
+        version: 8.21.0
+      avsc:
+        specifier: ^5.7.9
+        version: 5.7.9
       axe-core:
         specifier: ^4.14.2
         version: 4.14.2
@@ -1722,6 +1728,9 @@ importers:
       postgres:
         specifier: ^4.4.0
         version: 4.4.0
+      protobufjs:
+        specifier: ^8.8.1
+        version: 8.8.1
 
 packages:
 

@@ -14,4 +14,4 @@ jobs:
     uses: ./.github/workflows/jobs.yaml
     with:
       level: full
-      jobs: '["test", "lint", "site", "seeds", "slow", "processes", "connectors", "chaos", "containers", "kubernetes"]'
+      jobs: '["test", "lint", "site", "seeds", "slow", "processes", "connectors", "chaos", "features", "containers", "kubernetes"]'
