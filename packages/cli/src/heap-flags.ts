@@ -8,8 +8,9 @@
  * GCs.
  */
 export function heapFlags(command: string | undefined): readonly string[] {
-  // These commands build large object trees, which a small young generation would copy repeatedly.
-  if (command === 'plan' || command === 'apply' || command === 'export') return []
+  // These commands keep many objects at once, such as the records of a fetch, which a small young generation would copy
+  // repeatedly.
+  if (['plan', 'apply', 'export', 'produce', 'consume', 'query', 'dead-letters'].includes(command ?? '')) return []
   return [
     '--heap-growing-percent=200',
     '--semi-space-growth-factor=1',
