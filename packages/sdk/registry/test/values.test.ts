@@ -78,3 +78,10 @@ test('values that JSON lacks are displayed as strings or objects', () => {
   expect(valueText(value)).toBe('["9.50","1970-01-01",{"base64":"/w=="},-0,"-Infinity"]')
   expect(valueText(value, { decimals: 'number' })).toMatch(/^\[9\.50,/)
 })
+
+test('displaying a value leaves it unchanged, and keeps fields with the names of built-in members', () => {
+  const text = '{"__proto__":{"price":10.50},"toJSON":[1,9007199254740993],"constructor":-0}'
+  const value = parseValue(text)
+  expect(valueText(value)).toBe(text)
+  expect(value).toEqual(parseValue(text))
+})

@@ -21,7 +21,9 @@ export function avroValue(type: Type, json: unknown): unknown {
   if (typeName === 'map') {
     if (!hasFields(json)) throw mismatch(describeType(type), json)
     const { valuesType } = type as Types.MapType
-    return Object.fromEntries(Object.entries(json).map(([key, one]) => [key, valueAt(valuesType, one, key)]))
+    const entries: Record<string, unknown> = { ...json }
+    for (const key of Object.keys(json)) entries[key] = valueAt(valuesType, json[key], key)
+    return entries
   }
   if (typeName.startsWith('union:')) return unionValue(type as Types.UnwrappedUnionType, json)
   const value = plainValue(typeName, json)
@@ -40,15 +42,17 @@ function valueAt(type: Type, json: unknown, at: string | number): unknown {
 
 function recordValue(type: Types.RecordType, json: unknown): object {
   if (!hasFields(json)) throw mismatch(describeType(type), json)
-  const names = type.fields.map(({ name }) => name)
-  const unknown = Object.keys(json).find((name) => !names.includes(name))
+  const unknown = Object.keys(json).find((name) => type.field(name) === undefined)
   if (unknown !== undefined) {
-    const near = nearestName(unknown, names)
+    const near = nearestName(
+      unknown,
+      type.fields.map(({ name }) => name),
+    )
     const hint = near === null ? '' : `; did you mean ${near}?`
     throw new SchemaMismatch(`has no field ${unknown}${hint}`)
   }
-  // Use a null prototype, because a field may be named `__proto__`.
-  const value = Object.create(null) as Record<string, unknown>
+  // The copy has each given field as its own property, so that assigning to `__proto__` changes no prototype.
+  const value: Record<string, unknown> = { ...json }
   for (const field of type.fields) {
     if (Object.hasOwn(json, field.name)) value[field.name] = valueAt(field.type, json[field.name], field.name)
     else if (field.defaultValue() === undefined) throw new SchemaMismatch(`lacks the field ${field.name}`)

@@ -25,6 +25,7 @@ export function toInteger(json: unknown): unknown {
  * it would change any of its digits.
  */
 export function toFloat(json: unknown, type: 'float' | 'double'): unknown {
+  if (typeof json === 'number' && type === 'double') return json
   if (typeof json === 'string' && /^(?:NaN|-?Infinity)$/.test(json)) return Number(json)
   const given = Decimal.of(json)
   if (given === null) return json

@@ -1,4 +1,4 @@
-import { isUnsafeInteger, parseJsonNumbers } from '@millrace/base'
+import { asBuffer, isUnsafeInteger, parseJsonNumbers, rawNumber } from '@millrace/base'
 import { Decimal } from './decimal.ts'
 import { Instant } from './instant.ts'
 
@@ -54,16 +54,27 @@ interface ValueTextOptions {
  * The JSON for display, on one line. Bytes are `{"base64":"…"}`; NaN and the infinities, which JSON lacks, are strings.
  */
 export function valueText(value: RecordValue, options: ValueTextOptions = {}): string {
-  if (typeof value === 'string') return JSON.stringify(value)
-  if (typeof value === 'number' && !Number.isFinite(value)) return `"${value}"`
-  if (typeof value !== 'object' || value === null) return Object.is(value, -0) ? '-0' : String(value)
-  if (value instanceof Decimal) return value.isQuoted && options.decimals !== 'number' ? `"${value.text}"` : value.text
-  if (value instanceof Instant) return `"${value.text}"`
-  if (value instanceof Uint8Array)
-    return `{"base64":"${Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64')}"}`
-  if (!hasFields(value)) return `[${value.map((part) => valueText(part, options)).join()}]`
-  let fields = ''
-  for (const name of Object.keys(value))
-    fields += `${fields === '' ? '' : ','}${JSON.stringify(name)}:${valueText(value[name] ?? null, options)}`
-  return `{${fields}}`
+  return JSON.stringify(jsonForm(value, options))
+}
+
+/** Replaces the parts that `JSON.stringify` would write differently. A value without such parts is not copied. */
+function jsonForm(value: RecordValue | undefined, options: ValueTextOptions): unknown {
+  if (typeof value === 'number')
+    return Number.isFinite(value) ? (Object.is(value, -0) ? rawNumber('-0') : value) : String(value)
+  if (typeof value !== 'object' || value === null) return typeof value === 'bigint' ? rawNumber(value) : (value ?? null)
+  if (value instanceof Decimal)
+    return value.isQuoted && options.decimals !== 'number' ? value.text : rawNumber(value.text)
+  if (value instanceof Instant) return value.text
+  if (value instanceof Uint8Array) return { base64: asBuffer(value).toString('base64') }
+  if (!hasFields(value)) {
+    const items = value.map((item) => jsonForm(item, options))
+    return items.every((item, at) => item === value[at]) ? value : items
+  }
+  let copy: Record<string, unknown> | undefined
+  for (const name of Object.keys(value)) {
+    const field = value[name]
+    const form = jsonForm(field, options)
+    if (form !== field) (copy ??= { ...value })[name] = form
+  }
+  return copy ?? value
 }
