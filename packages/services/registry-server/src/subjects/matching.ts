@@ -52,9 +52,13 @@ function* findMatchingVersion(versions: readonly Version[], search: Search): Wor
   const same = candidates.find(isSame)
   if (same !== undefined) return same
   for (const version of candidates) if (yield* isEquivalent(version.schema, read, search)) return version
-  for (const isNormalized of search.normalize ? [false, true] : [false])
-    for (const version of candidates)
-      if (hasReferences(version) && version.schema.schema === (yield* legacyText(read, isNormalized))) return version
+  const withReferences = candidates.filter(hasReferences)
+  if (withReferences.length === 0) return null
+  for (const isNormalized of search.normalize ? [false, true] : [false]) {
+    const text = yield* legacyText(read, isNormalized)
+    const legacy = withReferences.find(({ schema }) => schema.schema === text)
+    if (legacy !== undefined) return legacy
+  }
   return null
 }
 
@@ -107,7 +111,9 @@ function computeContractIds({ metadata, ruleSet }: Contract): ContractIds {
 }
 
 function sameReferences(some: readonly Reference[], others: readonly Reference[], context: string): boolean {
-  const text = (list: readonly Reference[]): string =>
-    JSON.stringify(list.map(({ name, subject, version }) => [name, subjectOfReference(subject, context), version]))
-  return some.length === others.length && text(some) === text(others)
+  const isSame = (a: Reference, b: Reference): boolean =>
+    a.name === b.name &&
+    a.version === b.version &&
+    subjectOfReference(a.subject, context) === subjectOfReference(b.subject, context)
+  return some.length === others.length && some.every((reference, at) => isSame(reference, others[at] as Reference))
 }
