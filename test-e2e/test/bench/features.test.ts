@@ -22,13 +22,13 @@ describe('the verdict on growth', () => {
   })
 
   it('fails a quadratic case whose fixed costs and warm-up are larger than its work', async () => {
-    const cost = await measureGiven((n, call) => (call < 3 ? 9e6 : 1e6) + 5 * n + n ** 2 / 1_000)
+    const cost = await measureGiven((n, call) => (call < 5 ? 9e6 : 1e6) + 5 * n + n ** 2 / 1_000)
     expect(cost.growth).toBeCloseTo(15.1 / 6.1)
     expect(isSuperlinear(cost)).toBe(true)
   })
 
   it('measures again if every round of 10 N was disturbed', async () => {
-    const cost = await measureGiven((n, call) => (call < 6 && n === 10 * ITEMS ? 15 : 5) * n)
+    const cost = await measureGiven((n, call) => (call < 10 && n === 10 * ITEMS ? 15 : 5) * n)
     expect(cost.growth).toBe(1)
   })
 
@@ -37,7 +37,12 @@ describe('the verdict on growth', () => {
   })
 
   it('lists superlinear cases first, and then the worst ratio', () => {
-    const cost = (growth: number, ratio: number): Cost => ({ smallUs: 1, largeUs: growth, growth, peerUs: growth / ratio })
+    const cost = (growth: number, ratio: number): Cost => ({
+      smallUs: 1,
+      largeUs: growth,
+      growth,
+      peerUs: growth / ratio,
+    })
     const sorted = [cost(2, 0.5), cost(1, 8), cost(1.5, 2), cost(1, 1)]
     expect(sorted.toReversed().toSorted(worstFirst)).toEqual(sorted)
   })

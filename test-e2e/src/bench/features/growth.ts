@@ -47,10 +47,13 @@ async function measureOnce({ items, rounds, own, peer }: Plan): Promise<Cost> {
   const best = { large: Infinity, small: Infinity, base: Infinity, peerLarge: Infinity, peerBase: Infinity }
   for (let round = 0; round < rounds; round++) {
     best.large = Math.min(best.large, await own(large))
-    best.small = Math.min(best.small, await own(items))
-    best.base = Math.min(best.base, await own(base))
-    best.peerLarge = Math.min(best.peerLarge, await peer(large))
+    // The first short runs pay for the garbage of the long one, so they are repeated.
+    for (let repeat = 0; repeat < 2; repeat++) {
+      best.base = Math.min(best.base, await own(base))
+      best.small = Math.min(best.small, await own(items))
+    }
     best.peerBase = Math.min(best.peerBase, await peer(base))
+    best.peerLarge = Math.min(best.peerLarge, await peer(large))
   }
   const smallUs = (best.small - best.base) / (items - base)
   const largeUs = (best.large - best.base) / (large - base)

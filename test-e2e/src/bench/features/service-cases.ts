@@ -6,7 +6,7 @@ import { freePorts } from '@millrace/testing'
 import { MAIN } from '../../harness/cluster/node-program.ts'
 import { ScratchServer } from '../../harness/scratch-server.ts'
 import type { Peer, Run, Suite, Trial } from './case.ts'
-import { FIRST_ID, paymentRecords } from './orders.ts'
+import { FIRST_ID, type Order, paymentRecords } from './orders.ts'
 import { kcatConsuming, kcatProducing, kcatRead, keyedLines } from './peers.ts'
 import { finished, linesOf, type Site } from './site.ts'
 
@@ -51,6 +51,15 @@ const search: Run = async ({ site, n, timed }) => {
   let page = { search: { isDone: false, readRecords: 0 }, found: [] }
   await timed(() => finished('the search', async () => (page = await request<typeof page>(address)).search.isDone))
   return page.found.length === 1 ? page.search.readRecords : 0
+}
+
+const PARSING: Peer = {
+  name: 'kcat and JSON.parse',
+  async run({ site, n, timed }) {
+    const topic = await site.input(n)
+    const isOrder = (line: string): boolean => (JSON.parse(line) as Order).id >= FIRST_ID
+    return timed(async () => linesOf(await kcatRead(site, topic)).filter(isOrder).length)
+  },
 }
 
 const PAGE_LOADS = 10
@@ -186,7 +195,7 @@ const fileSink: Run = async (trial) => {
 
 export const CONSOLE: Suite = {
   cases: [
-    { name: 'console, search', via: 'HTTP', items: 5_000, run: search, peer: kcatConsuming() },
+    { name: 'console, search', via: 'HTTP', items: 5_000, run: search, peer: PARSING },
     { name: 'console, pages of a topic, by partitions', via: 'HTTP', items: 100, run: pages, peer: DESCRIBING },
   ],
 }

@@ -2,14 +2,14 @@ import { json, text } from '@millrace/client'
 import { type App, count, type Stream, streams, sum, type WindowOptions } from '@millrace/streams'
 import type { Case, Peer, Suite } from './case.ts'
 import { type Input, type Order, orders } from './orders.ts'
-import { write } from './site.ts'
+import { PARTITIONS, write } from './site.ts'
 
 interface Event extends Pick<Order, 'id' | 'total' | 'createdAt'> {
   readonly customer: string
 }
 
 interface Sources {
-  readonly events: Stream<string | null, Event>
+  readonly stream: Stream<string | null, Event>
   readonly app: App
   /** A topic that got the same records before the topic of the events. */
   readonly copy: string
@@ -19,17 +19,27 @@ interface Step {
   readonly build: (sources: Sources) => { to(topic: string): void }
   /** The time of an event, if it is not its field `createdAt`. */
   readonly at?: 'timestamp'
-  /** Whether every event gives a result. Otherwise, the results only must not be missing altogether. */
-  readonly isOneToOne?: true
+  /** Returns how many events the results account for. */
+  readonly events: (results: readonly Result[], n: number) => number
 }
 
+interface Result {
+  readonly key: string | null
+  readonly value: { readonly n: number } | null
+}
+
+/** The key of a late event at the end of each partition, which closes all windows. */
+const END = 'end'
+
 function toRecords(n: number, keyOf: (order: Order) => string): Input[] {
-  return orders(n).map((order) => {
+  const records = orders(n).map((order) => {
     // The events of every size span two hours, so a window holds ten times as many at 10 N.
     const createdAt = Date.UTC(2026, 0, 1) + Math.floor(((order.id % 1e9) * 7_200_000) / n)
     const event: Event = { id: order.id, total: order.total, createdAt, customer: order.customer.id }
     return { key: keyOf(order), value: JSON.stringify(event) }
   })
+  const value = JSON.stringify({ id: 0, total: 0, createdAt: Date.UTC(2026, 0, 2), customer: END })
+  return [...records, ...Array.from({ length: PARTITIONS }, (_, partition) => ({ key: END, value, partition }))]
 }
 
 const manyKeys = (n: number): Input[] => toRecords(n, (order) => order.customer.id)
@@ -38,27 +48,33 @@ const oneBusyKey = (n: number): Input[] => toRecords(n, (order) => (order.id % 1
 const TOTALS = { n: count<Event>(), spend: sum((event: Event) => event.total) }
 const EVENTS = { value: json<Event>(), at: (event: Event) => event.createdAt }
 
-function windowed(options: WindowOptions): Step {
-  return { build: ({ events }) => events.window(options).aggregate('totals', TOTALS, { emit: 'onClose' }) }
+const counted = (results: readonly Result[]): number => results.reduce((total, { value }) => total + (value?.n ?? 0), 0)
+
+function windowed(options: WindowOptions, events: Step['events'] = counted): Step {
+  return { build: ({ stream }) => stream.window(options).aggregate('totals', TOTALS, { emit: 'onClose' }), events }
 }
 
 const STEPS: Readonly<Record<string, Step>> = {
-  aggregate: { build: ({ events }) => events.aggregate('totals', TOTALS) },
+  aggregate: {
+    build: ({ stream }) => stream.aggregate('totals', TOTALS),
+    events: (results) => counted([...new Map(results.map((result) => [result.key, result])).values()]),
+  },
   'tumbling window': windowed({ tumbling: '10m' }),
-  'hopping window': windowed({ hopping: '1h', every: '5m' }),
-  'sliding window': windowed({ sliding: '10m' }),
+  'hopping window': windowed({ hopping: '1h', every: '5m' }, (results) => counted(results) / 12),
+  // Each event ends a window, and may begin another one.
+  'sliding window': windowed({ sliding: '10m' }, (results, n) => Math.min(n, results.length)),
   'session window': windowed({ session: '1m' }),
   'table join': {
-    build: ({ events, app, copy }) =>
-      events.join('joined', app.table(copy, { value: json<Event>() }), {}, (a, b) => [a.id, b.id]),
+    build: ({ stream, app, copy }) =>
+      stream.join('joined', app.table(copy, { value: json<Event>() }), {}, (a, b) => [a.id, b.id]),
     at: 'timestamp',
-    isOneToOne: true,
+    events: (results) => results.length,
   },
   'stream join': {
     // No two events have the same time, so each one meets only its copy.
-    build: ({ events, app, copy }) =>
-      events.join('joined', app.stream(copy, EVENTS), { within: 1, late: '10m' }, (a, b) => [a.id, b.id]),
-    isOneToOne: true,
+    build: ({ stream, app, copy }) =>
+      stream.join('joined', app.stream(copy, EVENTS), { within: 1, late: '10m' }, (a, b) => [a.id, b.id]),
+    events: (results) => results.length,
   },
 }
 
@@ -80,12 +96,12 @@ function plainLoop(make: (n: number) => Input[]): Peer {
           await write(site.client, output, results)
         }
       })
-      return site.end(output)
+      return (await site.end(output)) - PARTITIONS
     },
   }
 }
 
-function streamsCase(name: string, { build, at, isOneToOne }: Step, make: (n: number) => Input[]): Case {
+function streamsCase(name: string, { build, at, events }: Step, make: (n: number) => Input[]): Case {
   return {
     name: `streams, ${name}`,
     via: 'library',
@@ -94,17 +110,22 @@ function streamsCase(name: string, { build, at, isOneToOne }: Step, make: (n: nu
     async run({ site, n, timed }) {
       const [copy, topic] = [await site.input(n, make, 'copy'), await site.input(n, make)]
       const [app, output] = [streams(site.name()), await site.topic()]
-      let seen = 0
-      build({ events: app.stream(topic, { ...EVENTS, ...(at && { at }) }).peek(() => void seen++), app, copy }).to(
-        output,
-      )
+      build({ stream: app.stream(topic, { ...EVENTS, ...(at && { at }) }), app, copy }).to(output)
       await timed(async () => {
         await using worker = await app.run({ bootstrap: [site.bootstrap], stateDir: site.file(), until: 'end' })
         await worker.finished
       })
       await site.client.admin.deleteTopics(app.describe('json').internalTopics.map((internal) => internal.name))
-      const results = await site.count(output)
-      return isOneToOne === true || results === 0 ? results : seen
+      const consumer = site.client.consumer({
+        assign: [{ topic: output }],
+        until: 'end',
+        key: text,
+        value: json<Result['value']>(),
+      })
+      return events(
+        (await Array.fromAsync(consumer)).filter(({ key }) => key !== END),
+        n,
+      )
     },
   }
 }
