@@ -390,3 +390,25 @@ test('the global tables are loaded again if their purge fails', async () => {
   await cluster.send('visits', TEXTS)
   await expect.poll(() => rows(cluster, 'known'), WAIT).toEqual({ adam: KEPT })
 })
+
+test('a busy key of a sliding window leaves all parts of its state', async () => {
+  const { cluster, directory, startWorker } = await start({ topics: { visits: {} } })
+  const app = streams('shop')
+  const names = { names: collect((name: string) => name) }
+  app
+    .stream('visits', { value: text })
+    .window({ sliding: '1d', late: '1d' })
+    .aggregate('days', names, { emit: 'onClose' })
+  const times = Array.from({ length: 100 }, (_, at) => Date.now() - 100_000 + 100 * at)
+  const visits = (key: string, value: string) => times.map((timestamp) => ({ key, value, timestamp }))
+  await cluster.send('visits', [...visits('ada', ERASED), ...visits('adam', KEPT)])
+  const days = (await startWorker(app, 'state')).store('days')
+  const instants = (name: string) => times.map((time) => ({ time, names: [name] }))
+  await expect.poll(() => days.get('adam'), WAIT).toEqual(instants(KEPT))
+  expect(await days.get('ada')).toEqual(instants(ERASED))
+
+  await erase(cluster, '--topic', 'visits', '--key', 'ada', '--application', 'shop')
+  expect(filesWith(ERASED, [join(directory, 'state')])).toEqual([])
+  expect(await searchNodes(cluster, [1])).toEqual([])
+  expect([await days.get('ada'), await days.get('adam')]).toEqual([undefined, instants(KEPT)])
+})

@@ -4,10 +4,11 @@ import { type Duration, durationMs, positiveMs } from '../duration.ts'
 import type { Settings, StepNode } from '../graph/node.ts'
 import { type CalendarOptions, CalendarWindows, UNIT_MS } from '../steps/calendar-windows.ts'
 import { type Emit, fixedWindows, windowQueryResult, type WindowStep } from '../steps/fixed-windows.ts'
+import { type InstantNode, instantsIn, type Slide, statesIn } from '../steps/instants.ts'
 import { type Session, SessionOperator } from '../steps/session-windows.ts'
-import { type Slide, SlidingOperator } from '../steps/sliding-windows.ts'
+import { partsStore, SlidingOperator } from '../steps/sliding-windows.ts'
 import { evenWindows } from '../steps/window-bounds.ts'
-import { plainKeys, windowKeys } from '../task/keys.ts'
+import { partKeys, plainKeys, windowKeys } from '../task/keys.ts'
 import type { StoreSpec } from '../task/store.ts'
 import { timerStore } from '../task/timers.ts'
 import { type AnyAggregates, combine, type States, statesFormat } from './aggregates.ts'
@@ -120,11 +121,12 @@ export function windowStep<K, V>(
   const source = builder.ensurePartitioned(origin, name)
   const lateMs = durationMs(window.late ?? 0, 'late')
   const step: WindowStep = { store: name, timers: `${name}-timers`, combined, lateMs, emit }
+  const store = kind.store(source, step)
   const input = builder.step({
     type: 'aggregate',
     name,
     inputs: [source.input],
-    stores: [kind.store(source, step), timerStore(step.timers, source.key)],
+    stores: [store, timerStore(step.timers, source.key), ...(store.parts === undefined ? [] : [store.parts.store])],
     settings: { ...kind.settings, late: durationLiteral(lateMs), emit, aggregates: combined.names.join(', ') },
     kinds: combined.kinds,
     lateMs,
@@ -163,7 +165,7 @@ function windowKind(name: string, options: WindowOptions): WindowKind {
       settings: { sliding: durationLiteral(sizeMs) },
       needs: ['merge'],
       gapMs: 0,
-      store: slideStore,
+      store: (origin, step) => slideStore(origin, step, sizeMs),
       create: (step) => (context) => new SlidingOperator(context, step, sizeMs).receive,
     }
   }
@@ -278,11 +280,25 @@ function sessionStore({ key, value }: Origin<unknown, unknown>, { store, combine
   return { name: store, keys: plainKeys(key), value: format, shown, role: 'table' }
 }
 
-function slideStore({ key, value }: Origin<unknown, unknown>, { store, combined }: WindowStep): StoreSpec {
-  const shown = ({ instants }: Slide): unknown =>
-    instants.length === 0 ? undefined : instants.map(({ time, states }) => ({ time, ...combined.result(states) }))
-  const format = statesFormat<Slide>(combined, value, ({ instants }) => instants.map(({ states }) => states))
-  return { name: store, keys: plainKeys(key), value: format, shown, role: 'table' }
+function slideStore({ key, value }: Origin<unknown, unknown>, step: WindowStep, sizeMs: number): StoreSpec {
+  const { combined } = step
+  const shown = (root: Slide, parts: readonly unknown[]): unknown => {
+    const instants = instantsIn([root, ...(parts as readonly InstantNode[])], (root.closed ?? -Infinity) - sizeMs)
+    return instants.length === 0
+      ? undefined
+      : instants.map(({ time, states }) => ({ time, ...combined.result(states) }))
+  }
+  const format = statesFormat<InstantNode>(combined, value, statesIn)
+  const store: StoreSpec = {
+    name: partsStore(step),
+    keys: partKeys(key),
+    value: format,
+    role: 'internal',
+    isAdded: true,
+    writeOrder: 'around',
+  }
+  const parts = { store, isUsedBy: (root: Slide) => 'children' in root }
+  return { name: step.store, keys: plainKeys(key), value: format, shown, parts, role: 'table' }
 }
 
 function checkEmit(name: string, emit: unknown): void {

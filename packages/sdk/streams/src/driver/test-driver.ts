@@ -13,7 +13,7 @@ import { NO_HEADERS, type StreamRecord } from '../row.ts'
 import { keyText, withSortedFields } from '../task/keys.ts'
 import { forState } from '../task/state-format.ts'
 import type { StepError } from '../task/step-error.ts'
-import type { StoreSpec } from '../task/store.ts'
+import type { StoredValue, StoreSpec } from '../task/store.ts'
 import { MemoryWorker } from './memory-worker.ts'
 
 export interface TestDriverOptions {
@@ -226,10 +226,14 @@ export class TestStore<K, V> {
    * time.
    */
   entries(): StoredEntry<K, V>[] {
-    const { keys, value, shown = (stored: unknown) => stored, role, name: topic } = this.spec
+    const { keys, value, shown = (stored: unknown) => stored, role, name: topic, parts } = this.spec
+    const decode = (entry: StoredValue): unknown => SmallJson.for(value).decode(entry.value, { topic, part: 'value' })
+    const partsByKey = Map.groupBy(parts === undefined ? [] : this.worker.entries(parts.store.name), ([key]) =>
+      key.slice(0, -(parts?.store.keys.suffixBytes ?? 0)),
+    )
     const decoded = this.worker.entries(topic).flatMap(([key, entry]): StoredEntry<K, V>[] => {
       const found: unknown = keys.decode(Buffer.from(key, 'latin1'), { topic, part: 'key' })
-      const result = shown(SmallJson.for(value).decode(entry.value, { topic, part: 'value' })) as V
+      const result = shown(decode(entry), partsByKey.get(key)?.map(([, part]) => decode(part)) ?? []) as V
       if (result === undefined) return []
       return role === 'windows'
         ? [{ ...(found as { key: K; start: number }), value: result }]

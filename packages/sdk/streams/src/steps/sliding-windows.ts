@@ -1,27 +1,14 @@
-import type { CombinedAggregate, States } from '../api/aggregates.ts'
 import { NO_HEADERS, Row, timerRow } from '../row.ts'
+import type { WindowKey } from '../task/keys.ts'
 import { type StepContext, isEmpty } from '../task/step-context.ts'
-import type { Store } from '../task/store.ts'
 import { closingTimers } from './closing-timers.ts'
 import type { WindowStep } from './fixed-windows.ts'
+import { Instants, type InstantsDeps } from './instants.ts'
 
-/** The records of a key with the same timestamp. */
-export interface Instant {
-  readonly time: number
-  readonly states: States
+/** The name of the store that has the further parts of busy keys. */
+export function partsStore({ store }: WindowStep): string {
+  return `${store}-parts`
 }
-
-/** The records of a key that are in open windows. */
-export interface Slide {
-  readonly instants: readonly Instant[]
-  /**
-   * The end time of the key's last closed window. It is stored to prevent duplicate final results: a window can have
-   * two timers, and records can still arrive after idle inputs have caused a window to close.
-   */
-  readonly closed: number | null
-}
-
-const EMPTY: Slide = { instants: [], closed: null }
 
 /**
  * Aggregates over sliding windows [start, end] of length `sizeMs`, with both bounds inclusive. Each record defines two
@@ -35,7 +22,7 @@ export class SlidingOperator {
   private readonly context: StepContext
   private readonly step: WindowStep
   private readonly sizeMs: number
-  private readonly slides: Store<unknown, Slide>
+  private readonly state: InstantsDeps
   /** Sets a timer to close a window. `end` is exclusive here: the window's last millisecond plus 1. */
   private readonly setTimer: (end: number, key: unknown) => void
   private readonly emit: (row: Row) => void
@@ -44,7 +31,7 @@ export class SlidingOperator {
     this.context = context
     this.step = step
     this.sizeMs = sizeMs
-    this.slides = context.store(step.store)
+    this.state = { roots: context.store(step.store), parts: context.store(partsStore(step)), combined: step.combined }
     const isFinal = step.emit === 'onClose'
     this.setTimer = closingTimers(context, {
       ...step,
@@ -56,9 +43,10 @@ export class SlidingOperator {
 
   readonly receive = (row: Row): void => {
     const { key, timestamp: time, value } = row
+    const { sizeMs } = this
     if (isEmpty(row, this.context)) return
     const closed = this.context.watermark()
-    if (time + this.sizeMs < closed) return this.context.late(row)
+    if (time + sizeMs < closed) return this.context.late(row)
     // This record is behind the watermark. Close the windows that are already due before adding it, so that it counts
     // only in windows that are still open. A closed window cannot be updated, because the data of its other records has
     // been dropped.
@@ -66,133 +54,61 @@ export class SlidingOperator {
       this.close(closed - 1, key)
       this.setTimer(closed, key)
     }
-    const { value: before = EMPTY, timestamp } = this.slides.entry(key)
-    const firstOpenEnd = Math.max(closed, (before.closed ?? -Infinity) + 1)
+    const instants = new Instants(this.state, key)
+    const firstOpenEnd = Math.max(closed, instants.closed + 1)
+    const firstEnd = Math.max(time, firstOpenEnd)
     // If the record's own window has closed, only an open window of another record can account for it.
-    const isOpen = (start: number): boolean => start + this.sizeMs >= firstOpenEnd
-    if (time < firstOpenEnd && !this.changedStarts(before.instants, time, false).some(isOpen))
+    if (time < firstOpenEnd && this.starts(instants, firstEnd, time + sizeMs, 1).length === 0)
       return this.context.late(row)
-    const { instants, isNew } = this.addValue(before.instants, time, value)
+    const isNew = instants.add(time, value)
     if (isNew) {
       this.setTimer(time + 1, key)
-      this.setTimer(time + 1 + this.sizeMs + 1, key)
+      this.setTimer(time + 1 + sizeMs + 1, key)
     }
-    this.slides.set(key, { instants, closed: before.closed }, Math.max(timestamp, time))
     if (this.step.emit === 'onClose') return
-    const starts = this.changedStarts(instants, time, isNew).filter(isOpen)
-    for (const [start, states] of windowStates(instants, starts, this.sizeMs, this.step.combined))
-      this.emitResult(key, start, states, row)
+    // A new time also creates the window that starts just after it.
+    for (const start of this.starts(instants, firstEnd, time + sizeMs + (isNew ? 1 : 0)))
+      this.emitResult(instants, { key, start }, row)
   }
 
-  private addValue(
-    before: readonly Instant[],
-    time: number,
-    value: unknown,
-  ): { instants: readonly Instant[]; isNew: boolean } {
-    const { combined } = this.step
-    let at = before.length
-    while (at > 0 && (before[at - 1] as Instant).time >= time) at--
-    const same = before[at]?.time === time ? before[at] : undefined
-    const instant = { time, states: combined.add(same?.states, value) }
-    return { instants: before.toSpliced(at, same === undefined ? 0 : 1, instant), isNew: same === undefined }
-  }
-
-  /** The starts of the windows that the record at `time` has changed or created, in order. */
-  private changedStarts(instants: readonly Instant[], time: number, isNew: boolean): number[] {
-    const starts = new Set<number>()
-    for (const other of instants) {
-      if (other.time >= time && other.time <= time + this.sizeMs) starts.add(other.time - this.sizeMs)
-      if (other.time < time && other.time + 1 + this.sizeMs >= time) starts.add(other.time + 1)
-    }
-    if (isNew && instants.some((other) => other.time > time && other.time <= time + 1 + this.sizeMs))
-      starts.add(time + 1)
-    return [...starts].sort((a, b) => a - b)
+  /**
+   * Returns the sorted starts of the windows that end from `from` to `to`. `limit` applies to each of the two windows
+   * that a record defines.
+   */
+  private starts(instants: Instants, from: number, to: number, limit?: number): number[] {
+    const { sizeMs } = this
+    const ending = instants.times(from, to, limit).map((time) => time - sizeMs)
+    const following = instants.times(from - sizeMs - 1, to - sizeMs - 1, limit).map((time) => time + 1)
+    if (ending.length === 0 || following.length === 0) return ending.length === 0 ? following : ending
+    return [...new Set([...ending, ...following])].sort((a, b) => a - b)
   }
 
   /** Closes the windows of a key that end at `end` or before it. */
   private close(end: number, key: unknown): void {
-    const { instants, closed } = this.slides.get(key) ?? EMPTY
-    if (closed !== null && end <= closed) return
-    // Drop the records before this window's start, which no later window can contain.
-    const open = instants.filter(({ time }) => time >= end - this.sizeMs)
-    this.slides.set(key, { instants: open, closed: end }, end)
-    if (this.step.emit === 'onChange') return
-    const starts = new Set<number>()
-    for (const { time } of instants)
-      for (const start of [time - this.sizeMs, time + 1])
-        if (start + this.sizeMs <= end && start + this.sizeMs > (closed ?? -Infinity)) starts.add(start)
-    const sorted = [...starts].sort((a, b) => a - b)
-    for (const [from, states] of windowStates(instants, sorted, this.sizeMs, this.step.combined))
-      this.emitResult(key, from, states, { timestamp: from + this.sizeMs, headers: NO_HEADERS })
+    const instants = new Instants(this.state, key)
+    if (end <= instants.closed) return
+    if (this.step.emit === 'onClose')
+      for (const start of this.starts(instants, instants.closed + 1, end))
+        this.emitResult(instants, { key, start }, { timestamp: start + this.sizeMs, headers: NO_HEADERS })
+    // No later window can contain the records before this window's start.
+    instants.close(end - this.sizeMs, end)
   }
 
   /** Cleans up the windows that end at or before `end`, once the watermark rules out more records for them. */
   private forget(end: number, key: unknown): void {
     if (this.step.emit === 'onChange') this.close(end, key)
-    const { instants, closed } = this.slides.get(key) ?? EMPTY
-    if (instants.length === 0 && (closed ?? end) <= end) this.slides.delete(key, end)
+    const { isEmpty: hasNone, closed } = new Instants(this.state, key)
+    if (hasNone && closed <= end) this.state.roots.delete(key, end)
   }
 
-  private emitResult(key: unknown, start: number, states: Merged, from: Pick<Row, 'timestamp' | 'headers'>): void {
+  /** Emits the result of a window, unless it is empty. */
+  private emitResult(instants: Instants, { key, start }: WindowKey, from: Pick<Row, 'timestamp' | 'headers'>): void {
+    const end = start + this.sizeMs
     try {
-      if (states instanceof FailedMerge) throw states.error
-      this.emit(new Row(key, { key, start, end: start + this.sizeMs, ...this.step.combined.result(states) }, from))
+      const states = instants.merge(start, end)
+      if (states !== undefined) this.emit(new Row(key, { key, start, end, ...this.step.combined.result(states) }, from))
     } catch (error) {
       this.context.failed(error, timerRow(key, from.timestamp))
     }
-  }
-}
-
-/** Stands in for the result of a merge that threw, so that only the windows that need this result fail. */
-class FailedMerge {
-  readonly error: unknown
-
-  constructor(error: unknown) {
-    this.error = error
-  }
-}
-
-type Merged = States | FailedMerge
-
-/**
- * Yields the aggregate of each non-empty window. `starts` must be sorted.
- *
- * To avoid merging every window from scratch, the per-timestamp aggregates (`instants`) are divided at a split point.
- * `back` holds the combined aggregate from each instant up to the split point, and `front` holds the running aggregate
- * of the instants after it. A window's result is one entry of `back` merged with `front`. Each instant is thus merged
- * at most twice.
- */
-function* windowStates(
-  instants: readonly Instant[],
-  starts: readonly number[],
-  sizeMs: number,
-  combined: CombinedAggregate<unknown>,
-): Generator<readonly [start: number, states: Merged]> {
-  const merge = (a: Merged | undefined, b: Merged | undefined): Merged | undefined => {
-    if (a === undefined || b instanceof FailedMerge) return b
-    if (b === undefined || a instanceof FailedMerge) return a
-    try {
-      return combined.merge(a, b)
-    } catch (error) {
-      return new FailedMerge(error)
-    }
-  }
-  let from = 0
-  let to = 0
-  let blockEnd = 0
-  let back: (Merged | undefined)[] = []
-  let front: Merged | undefined
-  for (const start of starts) {
-    for (; to < instants.length && (instants[to] as Instant).time <= start + sizeMs; to++)
-      front = merge(front, (instants[to] as Instant).states)
-    while (from < to && (instants[from] as Instant).time < start) from++
-    if (from >= blockEnd) {
-      back = []
-      for (let at = to - 1; at >= from; at--) back[at] = merge((instants[at] as Instant).states, back[at + 1])
-      blockEnd = to
-      front = undefined
-    }
-    const states = from < to ? merge(back[from], front) : undefined
-    if (states !== undefined) yield [start, states]
   }
 }

@@ -75,7 +75,7 @@ export class Redeliveries {
     if (store === undefined) return () => receive(new Row(key, value, { timestamp, headers }), input)
     return () => {
       const { value: stored, timestamp: storedAt } = store.entry(key)
-      const present = stored === undefined ? null : (store.spec.shown?.(stored) ?? stored)
+      const present = stored === undefined ? null : (store.spec.shown?.(stored, []) ?? stored)
       receive(new Row(key, present, { timestamp: Math.max(timestamp, storedAt), headers }, UNKNOWN), input)
     }
   }

@@ -31,6 +31,8 @@ export interface Store<K, V> {
 
 export interface StoreEntry<V> extends StoredDetails {
   readonly value: V | undefined
+  /** Whether the key has changed since the last commit. */
+  readonly isDirty?: boolean
 }
 
 /**
@@ -56,7 +58,9 @@ export interface StoreSpec<K = any, V = any> {
    * Converts a stored value to the result that queries return. Return undefined to hide the entry from queries. By
    * default, queries return the stored value.
    */
-  readonly shown?: (value: V) => unknown
+  readonly shown?: (value: V, parts: readonly unknown[]) => unknown
+  /** The store, with `partKeys`, in which large values continue. Queries pass a key's entries there to `shown`. */
+  readonly parts?: { readonly store: StoreSpec; readonly isUsedBy: (value: V) => boolean }
   /** Whether the headers of each value are stored, because a function of the table may read them. */
   readonly keepsHeaders?: boolean
   /** `internal` stores hold a step's lists and timers, and cannot be queried. */

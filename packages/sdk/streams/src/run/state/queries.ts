@@ -70,8 +70,10 @@ export class Queries {
 
   store<K, V>(name: string): WorkerStore<K, V> {
     const { spec, subTopology } = this.findStore(name)
-    const reader = (task: string | null, elsewhere: NotOwnerError): ReadPage =>
-      this.read.bind(this, { store: name, task, elsewhere })
+    const reader =
+      (task: string | null, elsewhere: NotOwnerError): ReadPage =>
+      (range, store = name) =>
+        this.read({ store, task, elsewhere }, range)
     return new WorkerStore<K, V>(spec, {
       changelog: changelogTopic(this.deps.topology.name, spec),
       all: async () => {
@@ -191,7 +193,8 @@ export class Queries {
    * In another version, the store may belong to other tasks, and would look empty in this one.
    */
   private async answer({ store, task, range }: PageRequest): Promise<readonly ValueEntry[] | null> {
-    const { subTopology } = this.findStore(store)
+    const whole = this.deps.topology.nodes.flatMap(storesOf).find(({ parts }) => parts?.store.name === store)
+    const { subTopology } = this.findStore(whole?.name ?? store)
     return this.deps.runners.get(task)?.subTopology === subTopology ? this.readOwn(store, task, range) : null
   }
 

@@ -25,7 +25,7 @@ export interface StoredEntry<K, V> {
 export type ValueEntry = Pick<StateEntry, 'key' | 'value'>
 
 /** Reads entries of one partition of a store. Rejects if another worker owns it, and queries are not forwarded. */
-export type ReadPage = (range: KeyRange) => Promise<readonly ValueEntry[]>
+export type ReadPage = (range: KeyRange, store?: string) => Promise<readonly ValueEntry[]>
 
 export interface StorePartitions {
   /** The topic for which the store's values were encoded. */
@@ -75,13 +75,25 @@ export class WorkerStore<K, V> {
 
   private async *scan(read: ReadPage, range: StoreRange<K>, reverse: boolean): AsyncGenerator<StoredEntry<K, V>, void> {
     const context = { topic: this.partitions.changelog, part: 'value' } as const
-    const { value: format, shown = (value: unknown) => value } = this.spec
+    const { value: format, shown = (value: unknown) => value, parts } = this.spec
     for await (const page of paginate(read, { ...this.toKeyRange(range), limit: PAGE, reverse }))
       for (const { key, value } of page) {
         const found = this.decodeKey(key, range)
-        const result = found === null ? undefined : shown(SmallJson.for(format).decode(value, context))
-        if (found !== null && result !== undefined) yield { ...found, value: result as V }
+        if (found === null) continue
+        const stored: unknown = SmallJson.for(format).decode(value, context)
+        const result = shown(stored, parts?.isUsedBy(stored) ? await this.readParts(read, parts.store, key) : [])
+        if (result !== undefined) yield { ...found, value: result as V }
       }
+  }
+
+  private async readParts(read: ReadPage, { name, keys, value }: StoreSpec, key: Uint8Array): Promise<unknown[]> {
+    const context = { topic: this.partitions.changelog, part: 'value' } as const
+    const last = Buffer.concat([key, Buffer.alloc(keys.suffixBytes, 0xff)])
+    const found: unknown[] = []
+    for await (const page of paginate((range) => read(range, name), { gte: key, lte: last, limit: PAGE }))
+      for (const entry of page)
+        if (entry.key.length === last.length) found.push(SmallJson.for(value).decode(entry.value, context))
+    return found
   }
 
   /** A byte range that contains the requested entries, and possibly others. */
