@@ -9,13 +9,14 @@ import { WARM_SHARE } from '../../harness/cluster/proc.ts'
 import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { Application } from './application.ts'
 import { CLOSING, measure } from './measure.ts'
-import { baseline, kafkaStreams, MILLRACE_STREAMS, type System } from './systems.ts'
+import { baseline, DECLARED, kafkaStreams, kafkaStreamsVersion, type System, UNDECLARED } from './systems.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 
 const USAGE = `npm run bench -- nexmark [--events 200000] [--queries q0,q5] [--rounds 3] [--warm-up 120] [--nodes 1] [--partitions 1] [--baseline CHECKOUT]
 
 Each query reads the events with one worker, exactly once. With Java and KAFKA_LIBS=<directory of Apache Kafka's jars> Kafka Streams does the same in turn.
-Millrace runs with its defaults, and with a declared partitioner. These differ only with several --partitions. --baseline adds the library of another checkout.
+Millrace runs with a declared partitioner. With several --partitions it also runs without one, and Kafka Streams runs only the queries without event-time windows.
+--baseline adds the library of another checkout. Only results for one partition on one node are published.
 Each system runs all queries in one process. A query is repeated until the JVM's compilers use at most 5% of the CPU time, or for --warm-up seconds.
 A round in which the compilers were still busy does not count.`
 const options = benchmark(USAGE, {
@@ -32,6 +33,8 @@ const STEP_MS = 1
 const BATCH = 10_000
 const MINUTE_MS = 60_000
 const DAY_MS = 24 * 60 * MINUTE_MS
+/** In the other queries, Kafka Streams treats events as late if one of several partitions is read ahead. */
+const WITHOUT_EVENT_TIME: ReadonlySet<string> = new Set(['q0', 'q1', 'q2', 'q3', 'q12'])
 
 interface Written {
   readonly value: NexmarkEvent
@@ -67,7 +70,12 @@ async function run(): Promise<boolean> {
   const [count, rounds, nodes] = [whole('events', 1), whole('rounds', 1), whole('nodes', 1)]
   const [partitions, checkout] = [whole('partitions', 1), options.values.baseline]
   const queries = options.some('queries', Object.keys(QUERIES))
-  const add = options.details('nexmark', 'Events per CPU second')
+  const libs = process.env['KAFKA_LIBS'] ?? ''
+  const heading = 'Events per CPU second'
+  const add =
+    libs !== '' && partitions === 1 && nodes === 1 && checkout === ''
+      ? options.record('nexmark', heading, [kafkaStreamsVersion(libs)])
+      : options.details('nexmark', heading)
   let isOk = true
   // Start in the past, because the closing events advance event time and brokers reject future timestamps.
   const start = Math.floor(Date.now() / DAY_MS - 1) * DAY_MS
@@ -81,10 +89,9 @@ async function run(): Promise<boolean> {
   ]
   await using cluster = await startCluster(nodes, settings)
   await using client = createClient({ bootstrap: cluster.bootstrap })
-  const libs = process.env['KAFKA_LIBS'] ?? ''
-  const systems: System[] = [...MILLRACE_STREAMS, ...(checkout === '' ? [] : [baseline(checkout)])]
-  // With several partitions, Kafka Streams would treat events as late.
-  if (libs !== '' && partitions === 1) systems.push(kafkaStreams(libs, cluster.directory))
+  const systems: System[] = [DECLARED, ...(partitions === 1 ? [] : [UNDECLARED])]
+  if (checkout !== '') systems.push(baseline(checkout))
+  if (libs !== '') systems.push(kafkaStreams(libs, cluster.directory))
   await client.admin.createTopic({ name: 'events', partitions })
   await write(
     client,
@@ -110,6 +117,7 @@ async function run(): Promise<boolean> {
   for (let round = 1; round <= rounds; round++)
     for (const query of queries)
       for (const application of applications) {
+        if (application.system === 'Kafka Streams' && partitions > 1 && !WITHOUT_EVENT_TIME.has(query)) continue
         const { system, eventsPerCore, compilerShare, isRight } = await measure(deps, application, query)
         say(
           `round ${round} ${query} ${system}: ${Math.round(eventsPerCore)} per core${isRight ? '' : ', WRONG RESULTS'}`,

@@ -1,19 +1,18 @@
 import { spawnSync } from 'node:child_process'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 
 /** A library whose speed is measured. */
 export interface System {
-  readonly name: 'Millrace' | 'Millrace declared' | 'Baseline' | 'Kafka Streams'
+  readonly name: 'Millrace' | 'Millrace undeclared' | 'Baseline' | 'Kafka Streams'
   /** The command that starts the query process, without its arguments. */
   readonly command: readonly [string, ...string[]]
 }
 
 const PROGRAM = join(import.meta.dirname, 'worker-program.ts')
 
-export const MILLRACE_STREAMS: readonly System[] = [
-  { name: 'Millrace', command: [process.execPath, PROGRAM] },
-  { name: 'Millrace declared', command: [process.execPath, PROGRAM, '--declared'] },
-]
+export const DECLARED: System = { name: 'Millrace', command: [process.execPath, PROGRAM, '--declared'] }
+export const UNDECLARED: System = { name: 'Millrace undeclared', command: [process.execPath, PROGRAM] }
 
 /** The library of another checkout of the repository, whose dependencies are installed. */
 export function baseline(checkout: string): System {
@@ -31,4 +30,11 @@ export function kafkaStreams(libs: string, directory: string): System {
   // Keep the JIT compiler threads alive, because a thread's CPU time can be read only while it exists.
   const options = ['-Xmx1g', '-XX:-UseDynamicNumberOfCompilerThreads', '-cp', `${directory}:${libs}/*`]
   return { name: 'Kafka Streams', command: ['java', ...options, 'Nexmark'] }
+}
+
+/** Returns a name such as "Kafka Streams 4.3.1". */
+export function kafkaStreamsVersion(libs: string): string {
+  const [version] = readdirSync(libs).flatMap((name) => /^kafka-streams-(\d.*)\.jar$/.exec(name)?.[1] ?? [])
+  if (version === undefined) throw new Error(`KAFKA_LIBS (${libs}) has no kafka-streams jar`)
+  return `Kafka Streams ${version}`
 }
