@@ -67,20 +67,29 @@ function builtInType(value: object): string | null {
 export function parseExactly(text: string, bytes: Uint8Array): unknown {
   const long = LongIntegerJson.of(bytes)
   const parsed: unknown[] | null = long === null ? [JSON.parse(text)] : long.parse(readLongInteger)
-  return parsed !== null && hasOnlySafeNumbers(parsed[0], 0) ? parsed[0] : parseJsonNumbers(text, 'all', readNumber)
+  return parsed !== null && isExact(parsed[0], text) ? parsed[0] : parseJsonNumbers(text, 'all', readNumber)
 }
 
-function hasOnlySafeNumbers(value: unknown, depth: number): boolean {
-  if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER
+/** Matches the end of a long integer that is written with a scale, as in 9007199254740993.00. */
+const SCALED_INTEGER = /\d{16}\.0+(?![\deE])/
+
+/** Whether `JSON.parse` has changed no number, given that long integers without a scale were read separately. */
+function isExact(value: unknown, text: string): boolean {
+  if (areNumbersWithin(Number.MAX_SAFE_INTEGER, value, 0)) return true
+  return areNumbersWithin(Number.MAX_VALUE, value, 0) && !SCALED_INTEGER.test(text)
+}
+
+function areNumbersWithin(limit: number, value: unknown, depth: number): boolean {
+  if (typeof value === 'number') return Math.abs(value) <= limit
   if (typeof value !== 'object' || value === null) return true
   if (depth > MAX_SCAN_DEPTH) return false
   if (Array.isArray(value)) {
-    for (let at = 0; at < value.length; at++) if (!hasOnlySafeNumbers(value[at], depth + 1)) return false
+    for (let at = 0; at < value.length; at++) if (!areNumbersWithin(limit, value[at], depth + 1)) return false
     return true
   }
   for (const name in value) {
     const field = (value as Record<string, unknown>)[name]
-    if (typeof field !== 'string' && !hasOnlySafeNumbers(field, depth + 1)) return false
+    if (typeof field !== 'string' && !areNumbersWithin(limit, field, depth + 1)) return false
   }
   return true
 }

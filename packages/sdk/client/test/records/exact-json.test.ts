@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { json, text } from '../../src/index.ts'
 
 const encode = (value: unknown): string => text.decode(json().encode(value))
@@ -56,4 +56,12 @@ test('json() keeps the digits of an integer that ends with a point and zeros', (
   })
   const numbers = '[7.0,9007199254740992.0,1.2345678901234568e+18,6.02e23]'
   expect(decode(numbers)).toEqual(JSON.parse(numbers))
+})
+
+test('json() reads large floats without a reviver', () => {
+  using parse = vi.spyOn(JSON, 'parse')
+  const source = '{"mass":5.97e24,"sums":[1.2345678901234568e+18,12345678901234567.5,12345678901234567.05]}'
+  const value = decode(source)
+  expect(parse.mock.calls).toEqual([[source]])
+  expect(value).toEqual(JSON.parse(source))
 })
