@@ -17,7 +17,7 @@ const USAGE = `npm run bench -- nexmark [--events 200000] [--queries q0,q5] [--r
 Each query reads the events with one worker, exactly once. With Java and KAFKA_LIBS=<directory of Apache Kafka's jars> Kafka Streams does the same in turn.
 Millrace runs with a declared partitioner. With several --partitions it also runs without one, and Kafka Streams runs only the queries without event-time windows.
 --baseline adds the library of another checkout. Only results for one partition on one node are published.
-Each system runs all queries in one process. A query is repeated until the JVM's compilers use at most 5% of the CPU time, or for --warm-up seconds.
+Each system runs all queries in one process. A query is repeated four times, and then until the JVM's compilers use at most 5% of the CPU time, or for --warm-up seconds.
 A round in which the compilers were still busy does not count.`
 const options = benchmark(USAGE, {
   events: '200000',

@@ -16,6 +16,8 @@ const RESULTS_TIMEOUT_MS = 60_000
 const SETTLED_MS = 300
 /** The number of trailing transaction markers that a caught-up group may leave unread. */
 const MARKERS = 3
+/** The passes of a query before its first measurement. V8's compilers cannot be observed, and need about so many. */
+const WARM_UP_PASSES = 4
 
 /** The IDs of the final events that close all windows. Results derived from them are ignored. */
 export const CLOSING = { person: -1, auction: -2, bidder: -3 }
@@ -59,7 +61,8 @@ export async function measure(deps: MeasureDeps, application: Application, query
     await client.admin.createTopic({ name: 'out', partitions: 1 })
     await application.start(name, query)
     const figures = await measurePass(deps, application, name)
-    const isWarm = pass > 1 && (figures.compilerShare <= WARM_SHARE || performance.now() >= deadline)
+    const isIdle = figures.compilerShare <= WARM_SHARE && application.runsOf(query) > WARM_UP_PASSES
+    const isWarm = pass > 1 && (isIdle || performance.now() >= deadline)
     const measured = isWarm ? { query, system, ...figures, isRight: await isRight(deps, query) } : null
     await application.stop()
     await cleanUp(client, name)
