@@ -68,14 +68,16 @@ export function objectReader(names: readonly string[]): Read | undefined {
       at = cursor.at`
   })
   const fields = names.map((name, index) => `${JSON.stringify(name)}: v${index}`)
-  const code = `return (bytes) => {
+  const code = `const values = [${names.map(() => 'null').join()}]
+  return (bytes) => {
     const { length } = bytes
     let at = 0
     ${steps.join('\n')}
     if (at + 1 !== length || bytes[at] !== 0x7d) return
     last.bytes = bytes
     last.names = names
-    last.values = [${names.map((_, index) => `v${index}`).join()}]
+    last.values = values
+    ${names.map((_, index) => `values[${index}] = v${index}`).join('\n')}
     return { ${fields.join()} }
   }`
   try {

@@ -5,6 +5,7 @@ import type { Job } from '../task/jobs.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { Format, FormatContext } from '@millrace/client'
 import { forState } from '../task/state-format.ts'
+import { asBytes } from '../task/topic-limits.ts'
 import { withoutTag } from '../task/writer-schemas.ts'
 import { digest, EmittedRows, isSameValue } from './emitted-rows.ts'
 import type { Join } from './stream-join.ts'
@@ -73,10 +74,14 @@ export function asText<T>(given: Format<T>, context: FormatContext): TextFormat<
   const format = SmallJson.for(forState(given))
   const plain = format.readerSchema === undefined ? (bytes: Uint8Array) => bytes : withoutTag
   return {
-    encode: (value) => Buffer.from(plain(format.encode(value, context))).toString('base64'),
-    encodeWithSchema: (value) => Buffer.from(format.encode(value, context)).toString('base64'),
+    encode: (value) => toBase64(plain(format.encode(value, context))),
+    encodeWithSchema: (value) => toBase64(format.encode(value, context)),
     decode: (text) => format.decode(Buffer.from(text, 'base64'), context),
   }
+}
+
+function toBase64(encoded: Uint8Array): string {
+  return asBytes(encoded).toBase64()
 }
 
 /** Represents an empty key. Its Base64 form, the empty string, is reserved for the head of the subscriber list. */

@@ -2,6 +2,7 @@ import { asciiText } from '@millrace/client/internal'
 import type { Format, FormatContext, ReaderSchema } from '@millrace/client'
 import { SmallJson } from '../json/small-json.ts'
 import { forState } from './state-format.ts'
+import { asBytes } from './topic-limits.ts'
 
 /**
  * Defines how a store's keys are encoded, and how they are looked up in memory. Two keys are equal if they have the
@@ -178,7 +179,7 @@ function toKeyId<K>(key: K, format: Format<K>): string | number {
   // JSON has one kind of number, so equal numbers and bigints are the same key.
   if (typeof key === 'bigint' && Number.isSafeInteger(Number(key)) && format instanceof SmallJson) return Number(key)
   if (typeof key === 'string') return key.charCodeAt(0) <= 1 ? `\u0001${key}` : key
-  return `\u0000${Buffer.from(format.encode(key, NO_TOPIC)).toString('latin1')}`
+  return `\u0000${latin1(asBytes(format.encode(key, NO_TOPIC)))}`
 }
 
 function withNumbers(key: Uint8Array, start: number, part?: number): Uint8Array {

@@ -13,7 +13,7 @@ import {
 export type ForeignRecord = ConsumedRecord & { readonly isForeign: true }
 
 export function isForeign(record: ConsumedRecord): record is ForeignRecord {
-  return 'isForeign' in record
+  return (record as Partial<ForeignRecord>).isForeign === true
 }
 
 /** Names a partition of a merged input in the list of what is unread. Topic names have no spaces. */

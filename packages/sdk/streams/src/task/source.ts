@@ -229,20 +229,23 @@ export function readRow(
   record: ConsumedRecord,
   now: number,
 ): Row | null {
-  const { topic, headers: all } = record
   const isTombstone = record.value === null && role === 'stream'
   if (isTombstone && (skipsTombstones === true || record.key === null)) return null
-  const decoded = {
-    key: record.key === null ? null : key.decode(record.key, { topic, part: 'key', headers: all }),
-    value: record.value === null ? null : value.decode(record.value, { topic, part: 'value', headers: all }),
-  }
+  const decoded = { key: decodePart(record, 'key', key), value: decodePart(record, 'value', value) }
   const bytes = isJson(value) ? record.value : null
   if (role === 'repartition') return repartitionedRow({ key: decoded.key, value: decoded.value, bytes }, value, record)
-  const headers = withoutDescriptions(all, { key, value })
+  const headers = record.headers.length === 0 ? record.headers : withoutDescriptions(record.headers, { key, value })
   if (isTombstone) return new Tombstone(decoded.key, { timestamp: record.timestamp, headers })
   const timestamp =
     at === 'timestamp' ? record.timestamp : at === 'arrival' ? now : toEventTime(at(decoded.value, headers))
   return new Row(decoded.key, decoded.value, { timestamp, headers, value: decoded.value, bytes })
+}
+
+function decodePart(record: ConsumedRecord, part: 'key' | 'value', format: Format<unknown>): unknown {
+  const bytes = part === 'key' ? record.key : record.value
+  if (bytes === null) return null
+  if (format instanceof SmallJson) return format.decode(bytes)
+  return format.decode(bytes, { topic: record.topic, part, headers: record.headers })
 }
 
 /** Removes the headers that name the schema of the key or value, since they would be wrong after re-encoding. */

@@ -90,7 +90,7 @@ export class Inputs implements Disposable {
     for (const { head, readAsOf } of this.all)
       if (head === undefined)
         standsStillMs = Math.max(standsStillMs, now - this.idleMs - Math.max(readAsOf, this.createdAt))
-    if (standsStillMs > 0) void this.fetchEndOffsets()
+    if (standsStillMs > 0 && !this.all.every((input) => this.isArriving(input))) void this.fetchEndOffsets()
     // Record timestamps are integers.
     return Math.floor((this.deps.settings.clock?.now() ?? this.startedAt + now) - standsStillMs)
   }
@@ -137,7 +137,9 @@ export class Inputs implements Disposable {
   get unread(): string[] {
     const completeAt = ({ topic }: Input): number => this.deps.backlogs?.get(topic)?.() ?? -Infinity
     const isUnseen = (input: Input): boolean => input.head === undefined && input.readAsOf <= completeAt(input)
-    if (this.all.some((input) => isUnseen(input) && completeAt(input) < Infinity)) void this.fetchEndOffsets()
+    const needsEnd = (input: Input): boolean =>
+      isUnseen(input) && completeAt(input) < Infinity && !this.isArriving(input)
+    if (this.all.some(needsEnd)) void this.fetchEndOffsets()
     const hadOutage = this.outage.isRecent || this.deps.watch.outage.isRecent
     return this.all
       .filter((input) => hadOutage || input.head !== undefined || isUnseen(input) || input.offset < input.end)
@@ -182,22 +184,27 @@ export class Inputs implements Disposable {
   }
 
   private inputOf({ topic, partition }: ConsumedRecord): Input {
+    if (this.all.length === 1) return this.all[0] as Input
     const { inputs } = this.topics.find(({ start }) => start.topic === topic) as TopicInputs
     return inputs[inputs.length === 1 ? 0 : partition] as Input
   }
 
   /** Whether all partitions but those of `heads` are fetched as of a time. If not, requests their end offsets. */
   private haveRead(time: number, heads: readonly ConsumedRecord[]): boolean {
-    for (const { topic, head, isFull, readAsOf, awaitedSince } of this.all) {
+    for (const input of this.all) {
+      const { topic, head, isFull, readAsOf } = input
       if (isFull || heads.includes(head as ConsumedRecord)) continue
       const needed = this.deps.upstream?.get(topic)?.(time, readAsOf) ?? time
       if (readAsOf > needed) continue
-      // While known records are arriving, a new end offset would tell nothing.
-      if (awaitedSince !== null && awaitedSince > this.deps.world.now() - PAUSE_MS.held) return false
-      if (needed < Infinity) void this.fetchEndOffsets()
+      if (needed < Infinity && !this.isArriving(input)) void this.fetchEndOffsets()
       return false
     }
     return true
+  }
+
+  /** While known records are arriving, a new end offset would tell nothing. */
+  private isArriving({ awaitedSince }: Input): boolean {
+    return awaitedSince !== null && awaitedSince > this.deps.world.now() - PAUSE_MS.held
   }
 
   /** Fetches the end offsets of all partitions, unless a request is under way. */
