@@ -4,13 +4,14 @@ import { any, anyOr, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, durationMs } from '../duration.ts'
 import { hasTtl } from '../graph/topology.ts'
 import type { StreamRecord } from '../row.ts'
-import { asOf, type Versions } from '../steps/as-of.ts'
+import { asOf, versionsFormat } from '../steps/as-of.ts'
 import { heldStore } from '../steps/held-rows.ts'
 import { lookupJoin, readJoined, tableJoin } from '../steps/lookup-join.ts'
 import { type JoinKind, StreamJoinOperator } from '../steps/stream-join.ts'
 import { plainKeys } from '../task/keys.ts'
-import { listStore, chunkFormat } from '../task/lists.ts'
+import { listStore } from '../task/lists.ts'
 import type { StoreSpec } from '../task/store.ts'
+import { withParts } from '../task/time-tree.ts'
 import { timerStore } from '../task/timers.ts'
 import { type Builder, type Origin, type TableOrigin, withSameKeys } from './builder.ts'
 import { partitionByLookup, partitionLike, partitionTableLike } from './partitioning.ts'
@@ -188,12 +189,12 @@ export function joinAsOf<K, V, W>(
   const { keep, kind = 'inner' } = options
   const [left, right] = partitionedSides(builder, sides, name)
   const keepMs = durationMs(keep, 'keep')
-  const store: StoreSpec<K, Versions> = {
+  const store = withParts({
     name,
     keys: plainKeys(right.key),
-    value: chunkFormat(right.value as Format<unknown>),
+    value: versionsFormat(right.value),
     role: 'internal',
-  }
+  })
   const timers = { ...timerStore(`${name}-ends`, right.key), isAdded: true }
   // This store buffers left records that are waiting for the right side. Create it even if this join never has to wait,
   // because an earlier application version may have left records in it.
@@ -207,7 +208,7 @@ export function joinAsOf<K, V, W>(
     type: 'asOf',
     name,
     inputs: [left.input, right.input],
-    stores: [store, timers, held],
+    stores: [store, timers, held, store.parts.store],
     settings: { kind, keep: durationLiteral(keepMs) },
     keepMs,
     create: asOf({ stores, keepMs, waitMs, table: expires ? table?.read : undefined, kind, merge }),

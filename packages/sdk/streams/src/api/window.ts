@@ -4,12 +4,12 @@ import { type Duration, durationMs, positiveMs } from '../duration.ts'
 import type { Settings, StepNode } from '../graph/node.ts'
 import { type CalendarOptions, CalendarWindows, UNIT_MS } from '../steps/calendar-windows.ts'
 import { type Emit, fixedWindows, windowQueryResult, type WindowStep } from '../steps/fixed-windows.ts'
-import { type InstantNode, instantsIn, type Slide, statesIn } from '../steps/instants.ts'
-import { type Session, SessionOperator } from '../steps/session-windows.ts'
-import { partsStore, SlidingOperator } from '../steps/sliding-windows.ts'
+import { SESSION_LAYOUT, type SessionNode, SessionOperator } from '../steps/session-windows.ts'
+import { slideLayout, type SlideNode, SlidingOperator } from '../steps/sliding-windows.ts'
 import { evenWindows } from '../steps/window-bounds.ts'
-import { partKeys, plainKeys, windowKeys } from '../task/keys.ts'
+import { plainKeys, windowKeys } from '../task/keys.ts'
 import type { StoreSpec } from '../task/store.ts'
+import { itemsIn, withParts } from '../task/time-tree.ts'
 import { timerStore } from '../task/timers.ts'
 import { type AnyAggregates, combine, type States, statesFormat } from './aggregates.ts'
 import type { Builder, Origin } from './builder.ts'
@@ -165,7 +165,7 @@ function windowKind(name: string, options: WindowOptions): WindowKind {
       settings: { sliding: durationLiteral(sizeMs) },
       needs: ['merge'],
       gapMs: 0,
-      store: (origin, step) => slideStore(origin, step, sizeMs),
+      store: slideStore,
       create: (step) => (context) => new SlidingOperator(context, step, sizeMs).receive,
     }
   }
@@ -270,35 +270,31 @@ function fixedStore({ key, value }: Origin<unknown, unknown>, { store, combined 
 }
 
 function sessionStore({ key, value }: Origin<unknown, unknown>, { store, combined }: WindowStep): StoreSpec {
-  const shown = (sessions: readonly Session[]): unknown => {
-    const open = sessions.filter(({ isClosed }) => !isClosed)
+  const shown = (root: SessionNode, parts: readonly unknown[]): unknown => {
+    const open = itemsIn([root, ...parts], SESSION_LAYOUT).filter(({ isClosed }) => !isClosed)
     return open.length === 0
       ? undefined
       : open.map(({ start, end, states }) => ({ start, end, ...combined.result(states) }))
   }
-  const format = statesFormat<readonly Session[]>(combined, value, (all) => all.map(({ states }) => states))
-  return { name: store, keys: plainKeys(key), value: format, shown, role: 'table' }
+  const format = statesFormat<SessionNode>(combined, value, (node) =>
+    'children' in node ? [] : node.map(({ states }) => states),
+  )
+  return withParts({ name: store, keys: plainKeys(key), value: format, shown, role: 'table' })
 }
 
-function slideStore({ key, value }: Origin<unknown, unknown>, step: WindowStep, sizeMs: number): StoreSpec {
-  const { combined } = step
-  const shown = (root: Slide, parts: readonly unknown[]): unknown => {
-    const instants = instantsIn([root, ...(parts as readonly InstantNode[])], (root.closed ?? -Infinity) - sizeMs)
+function slideStore({ key, value }: Origin<unknown, unknown>, { store, combined }: WindowStep): StoreSpec {
+  const shown = (root: SlideNode, parts: readonly unknown[]): unknown => {
+    const instants = itemsIn([root, ...parts], slideLayout(combined))
     return instants.length === 0
       ? undefined
       : instants.map(({ time, states }) => ({ time, ...combined.result(states) }))
   }
-  const format = statesFormat<InstantNode>(combined, value, statesIn)
-  const store: StoreSpec = {
-    name: partsStore(step),
-    keys: partKeys(key),
-    value: format,
-    role: 'internal',
-    isAdded: true,
-    writeOrder: 'around',
-  }
-  const parts = { store, isUsedBy: (root: Slide) => 'children' in root }
-  return { name: step.store, keys: plainKeys(key), value: format, shown, parts, role: 'table' }
+  const format = statesFormat<SlideNode>(combined, value, (node) =>
+    'children' in node
+      ? node.children.flatMap(({ summary }) => (summary === undefined ? [] : [summary]))
+      : node.instants.map(({ states }) => states),
+  )
+  return withParts({ name: store, keys: plainKeys(key), value: format, shown, role: 'table' })
 }
 
 function checkEmit(name: string, emit: unknown): void {

@@ -1,23 +1,43 @@
 import { isDeepStrictEqual } from 'node:util'
+import { type Format, json } from '@millrace/client'
 import type { OperatorFactory } from '../graph/node.ts'
 import { Row, Tombstone } from '../row.ts'
-import type { Chunk } from '../task/lists.ts'
+import { type Chunk, chunkFormat, type Item } from '../task/lists.ts'
 import { requireKey } from '../task/step-context.ts'
+import { type Branch, isBranch, TimeTree, type TreeLayout, treeStores } from '../task/time-tree.ts'
 import { HeldRows } from './held-rows.ts'
 import type { Join } from './stream-join.ts'
 import type { TableReader } from './tables.ts'
 
-/** The versions of a key in timestamp order. The value of a version is null if the key was deleted then. */
-export type Versions = Chunk<unknown>
+/** The versions of a key. The value of a version is null if the key was deleted then. */
+type Versions = TimeTree<Item<unknown>, Chunk<unknown>>
+type VersionNode = Chunk<unknown> | Branch
+
+const LAYOUT: TreeLayout<Item<unknown>, Chunk<unknown>> = {
+  itemsOf: ({ items }) => items,
+  toLeaf: (items) => ({ items, last: 0 }),
+  timeOf: ({ time }) => time,
+}
+
+/** Stores a leaf as a chunk, which begins with a zero byte, and a branch as JSON. */
+export function versionsFormat(value: Format<unknown>): Format<VersionNode> {
+  const [chunks, branches] = [chunkFormat(value), json<Branch>()]
+  return {
+    ...chunks,
+    encode: (node, context) => (isBranch(node) ? branches.encode(node) : chunks.encode(node, context)),
+    decode: (bytes, context) => (bytes[0] === 0 ? chunks.decode(bytes, context) : branches.decode(bytes)),
+  }
+}
 
 /** Marks a version whose predecessors were dropped, so that the values before its time are unknown. */
 const AFTER_DROPPED = 1
 
 /** Drops the versions that were superseded by a time. */
-function dropBefore(items: Versions['items'], horizon: number): Versions['items'] {
-  const at = items.findLastIndex((item) => item.time <= horizon)
-  const first = items[at]
-  return at > 0 && first !== undefined ? [{ ...first, mark: AFTER_DROPPED }, ...items.slice(at + 1)] : items
+function dropBefore(versions: Versions, horizon: number): void {
+  const first = versions.floor(horizon)
+  if (first === undefined || first.time === versions.firstTime) return
+  versions.put(first.time, () => ({ ...first, mark: AFTER_DROPPED }))
+  versions.deleteBefore(first.time)
 }
 
 export interface AsOfJoin extends Join {
@@ -42,48 +62,42 @@ export interface AsOfJoin extends Join {
  */
 export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): OperatorFactory {
   return (context) => {
-    const versions = context.store<unknown, Versions>(stores.versions)
+    const nodes = treeStores<VersionNode>(context, stores.versions)
+    const versionsOf = (key: unknown): Versions => new TimeTree(nodes, LAYOUT, key)
     const lookup = table?.(context)
     const emit = context.output()
     const forget = (time: number, key: unknown): void => {
-      const { value, timestamp } = versions.entry(key)
-      if (value === undefined) return
-      const items = dropBefore(value.items, time - keepMs)
-      if (items.length === 1 && items[0]?.value === null) versions.delete(key, timestamp)
-      else if (items !== value.items) versions.set(key, { items, last: 0 }, timestamp)
-      const last = items.at(-1)
+      const versions = versionsOf(key)
+      dropBefore(versions, time - keepMs)
+      const last = versions.floor(Infinity)
+      if (last?.value !== null) return
+      if (last.time === versions.firstTime) versions.delete(last.time)
       // The key is deleted, but its older versions are still retained, so schedule another cleanup. The original
       // cleanup timer may have been set with a shorter `keep`.
-      if (items.length > 1 && last?.value === null) timers.set(last.time + keepMs, key)
+      else timers.set(last.time + keepMs, key)
     }
     const timers = context.timers(stores.timers, forget, 'records')
     const addVersion = ({ key, value, timestamp: time }: Row): void => {
-      const { value: before, timestamp } = versions.entry(key)
-      const items = before?.items ?? []
-      const at = items.findLastIndex((item) => item.time < time) + 1
-      const same = items[at]?.time === time ? items[at] : undefined
-      const next = items.toSpliced(at, same === undefined ? 0 : 1, { time, value, mark: same?.mark ?? 0 })
+      const versions = versionsOf(key)
+      versions.put(time, (same) => ({ time, value, mark: same?.mark ?? 0 }))
       // Drop the versions that are past their retention. Measure from the next timer if that is earlier than the
       // watermark, because rows that are waiting for their timers still need the older versions.
       const horizon = Math.min(context.safeWatermark(), context.nextTimer()) - keepMs
-      versions.set(key, { items: dropBefore(next, horizon), last: 0 }, Math.max(timestamp, time))
+      dropBefore(versions, horizon)
       // Schedule the cleanup of a deleted key. Lookups may need its earlier versions for another `keepMs`.
       if (value === null) timers.set(time + keepMs, key)
     }
     const join = (row: Row): void => {
       if (row instanceof Tombstone) return emit(row)
-      const items = versions.get(row.key)?.items ?? []
-      const at = items.findLastIndex((item) => item.time <= row.timestamp)
-      if (items[at + 1]?.mark === AFTER_DROPPED) return context.late(row)
-      const version = items[at]
+      const versions = versionsOf(row.key)
+      const version = versions.floor(row.timestamp)
+      const next = versions.items(row.timestamp, Infinity, 2).find(({ time }) => time > row.timestamp)
+      if (next?.mark === AFTER_DROPPED) return context.late(row)
       // The key's latest value may have expired before the table has emitted its deletion. Detect this by looking the
       // key up with and without the TTL, and comparing the values. Comparing timestamps would be unreliable: if the
       // table is itself a join, a row's timestamp can move backwards when one side expires.
       const isCurrent =
-        lookup !== undefined &&
-        version !== undefined &&
-        version === items.at(-1) &&
-        lookup(row.key).timestamp <= version.time
+        lookup !== undefined && version !== undefined && next === undefined && lookup(row.key).timestamp <= version.time
       const unexpired = isCurrent ? lookup(row.key, undefined, row.timestamp) : undefined
       const hasExpired = isCurrent && !isDeepStrictEqual(unexpired?.value, lookup(row.key).value)
       const found = (hasExpired ? unexpired : version)?.value ?? null

@@ -2,7 +2,7 @@ import type { States } from '../api/aggregates.ts'
 import { NO_HEADERS, Row, timerRow } from '../row.ts'
 import { type StepContext, isEmpty } from '../task/step-context.ts'
 import { PARTLY_EMITTED } from '../task/step-error.ts'
-import type { Store } from '../task/store.ts'
+import { type Branch, TimeTree, type TreeLayout, type TreeStores, treeStores } from '../task/time-tree.ts'
 import type { OnTimer, Timers } from '../task/timers.ts'
 import { RefusedError } from '../task/topic-limits.ts'
 import type { WindowStep } from './fixed-windows.ts'
@@ -17,6 +17,30 @@ export interface Session {
    * emitted, so further records within its bounds count as late.
    */
   readonly isClosed?: true
+}
+
+/** The earliest end among the open sessions, and among the closed ones. */
+type Ends = readonly [open: number, closed: number]
+
+/** Stands for no end, because JSON lacks Infinity. */
+const NEVER = Number.MAX_SAFE_INTEGER
+
+export type SessionNode = readonly Session[] | Branch<Ends>
+type Sessions = TimeTree<Session, readonly Session[], Ends>
+
+export const SESSION_LAYOUT: TreeLayout<Session, readonly Session[], Ends> = {
+  itemsOf: (sessions) => sessions,
+  toLeaf: (sessions) => sessions,
+  timeOf: ({ start }) => start,
+  lastOf: ({ end }) => end,
+  summaries: {
+    of: ({ end, isClosed }) => (isClosed ? [NEVER, end] : [end, NEVER]),
+    merge: (a, b) => [Math.min(a[0], b[0]), Math.min(a[1], b[1])],
+  },
+}
+
+function earliestEnds(sessions: Sessions): Ends {
+  return sessions.summary(-Infinity, Infinity) ?? [NEVER, NEVER]
 }
 
 /**
@@ -46,7 +70,7 @@ export class SessionOperator {
    * final result was emitted.
    */
   private readonly keptMs: number
-  private readonly sessions: Store<unknown, readonly Session[]>
+  private readonly stores: TreeStores<SessionNode>
   private readonly timers: Timers
   /** The timers that delete a session once no record can belong to it any more. */
   private readonly past: Timers
@@ -57,7 +81,7 @@ export class SessionOperator {
     this.step = step
     this.gapMs = gapMs
     this.keptMs = step.emit === 'onClose' ? gapMs : KEPT_LATE * step.lateMs + 2 * gapMs
-    this.sessions = context.store(step.store)
+    this.stores = treeStores(context, step.store)
     this.timers = context.timers(step.timers, (time, key) => this.close(time, key))
     const onPast: OnTimer = (time, key, mark) => (mark === NOT_EMITTED ? this.close(time, key) : this.forget(time, key))
     this.past = context.timers(step.timers, onPast, 'records')
@@ -67,20 +91,20 @@ export class SessionOperator {
   readonly receive = (row: Row): void => {
     const { key, timestamp } = row
     if (isEmpty(row, this.context)) return
-    const { value: all = [], timestamp: time } = this.sessions.entry(key)
-    if (all.some(({ isClosed, start, end }) => isClosed && start <= timestamp && end >= timestamp))
+    const sessions = this.sessionsOf(key)
+    const near = sessions.items(timestamp - this.gapMs, timestamp + this.gapMs)
+    if (near.some(({ isClosed, start, end }) => isClosed && start <= timestamp && end >= timestamp))
       return this.context.late(row)
-    const merged = all.filter(
-      ({ isClosed, start, end }) => !isClosed && start <= timestamp + this.gapMs && end >= timestamp - this.gapMs,
-    )
-    const start = Math.min(timestamp, ...merged.map((session) => session.start))
-    const end = Math.max(timestamp, ...merged.map((session) => session.end))
+    const merged = near.filter(({ isClosed }) => !isClosed)
+    const start = Math.min(timestamp, merged[0]?.start ?? Infinity)
+    const end = Math.max(timestamp, merged.at(-1)?.end ?? -Infinity)
     if (end + this.gapMs < this.context.watermark()) return this.context.late(row)
     const session = { start, end, states: this.states(merged, row.value) }
-    const next = [...all.filter((other) => !merged.includes(other)), session].sort((a, b) => a.start - b.start)
     // Only a new session needs a timer. A session that grows keeps its timer, which reschedules itself.
     if (merged.length === 0) this.timers.set(end + this.keptMs + 1, key)
-    this.sessions.set(key, next, Math.max(time, timestamp))
+    sessions.timestamp = Math.max(sessions.timestamp, timestamp)
+    sessions.put(start, () => session)
+    for (const other of merged) if (other.start !== start) sessions.delete(other.start)
     try {
       if (this.step.emit === 'onChange') this.emitChange(row, session, merged)
     } catch (error) {
@@ -89,10 +113,14 @@ export class SessionOperator {
     }
   }
 
+  private sessionsOf(key: unknown): Sessions {
+    return new TimeTree(this.stores, SESSION_LAYOUT, key)
+  }
+
   private states(merged: readonly Session[], value: unknown): States {
     const { combined } = this.step
-    const [first, ...others] = merged.map(({ states }) => states)
-    const before = first === undefined ? undefined : others.reduce((a, b) => combined.merge(a, b), first)
+    let before: States | undefined
+    for (const { states } of merged) before = before === undefined ? states : combined.merge(before, states)
     return combined.add(before, value)
   }
 
@@ -112,22 +140,18 @@ export class SessionOperator {
   }
 
   private emitFinals(time: number, key: unknown): void {
-    const all = this.sessions.get(key) ?? []
-    const over = all.filter((session) => !session.isClosed && this.isOver(session, time))
-    if (over.length > 0) {
-      const next = all.map((session) => (over.includes(session) ? { ...session, isClosed: true as const } : session))
+    const sessions = this.sessionsOf(key)
+    const over = this.over(sessions, earliestEnds(sessions)[0], time).filter(({ isClosed }) => !isClosed)
+    for (const session of over)
       try {
-        this.sessions.set(key, next, latestEnd(all))
+        sessions.put(session.start, () => ({ ...session, isClosed: true }))
       } catch (error) {
         if (!(error instanceof RefusedError)) throw error
-        // Marking these sessions as closed would make the key's state too large to store, so delete them instead. If
-        // they stayed open, they would never be removed, and the state would remain at its size limit.
-        const others = all.filter((session) => !over.includes(session))
-        this.sessions.set(key, others, latestEnd(all))
+        // Marking the session as closed would make the key's state too large to store, so delete it instead. If it
+        // stayed open, it would never be removed, and the state would remain at its size limit.
+        sessions.delete(session.start)
       }
-    }
-    const open = all.filter((session) => !session.isClosed && !over.includes(session))
-    this.setTimer(this.timers, open, key)
+    this.setTimer(this.timers, earliestEnds(sessions)[0], key)
     for (const session of over)
       try {
         this.emitFinal(key, session)
@@ -138,37 +162,39 @@ export class SessionOperator {
 
   /** Deletes the sessions that can receive no more records now that the watermark has reached `time`. */
   private forget(time: number, key: unknown): void {
-    const all = this.sessions.get(key) ?? []
-    const isFinal = this.step.emit === 'onClose'
-    // With `onChange`, keep an ended session if an open session follows closely, because a late record could still
-    // merge the two. With `onClose`, keep an ended session only until its final result is emitted.
-    const kept = all.filter((session, index) => {
-      const next = all[index + 1]
-      if (!this.isOver(session, time)) return true
-      if (isFinal) return !session.isClosed
-      return next !== undefined && !this.isOver(next, time) && next.start - session.end <= 2 * this.gapMs
-    })
-    if (kept.length === 0) this.sessions.delete(key, latestEnd(all))
-    else if (kept.length < all.length) this.sessions.set(key, kept, latestEnd(all))
-    const waiting = kept.filter((session) => (isFinal ? session.isClosed : !this.isOver(session, time)))
-    this.setTimer(isFinal ? this.past : this.timers, waiting, key)
+    const sessions = this.sessionsOf(key)
+    if (this.step.emit === 'onClose') {
+      // An ended session is kept until its final result is emitted.
+      for (const { isClosed, start } of this.over(sessions, earliestEnds(sessions)[1], time))
+        if (isClosed) sessions.delete(start)
+      return this.setTimer(this.past, earliestEnds(sessions)[1], key)
+    }
+    const firstEnd = time - this.keptMs
+    const early = sessions.items(-Infinity, firstEnd + 2 * this.gapMs)
+    for (const [index, session] of early.entries()) {
+      const next = early[index + 1]
+      // Keep an ended session if an open session follows closely, because a late record could still merge the two.
+      const mayMerge = next !== undefined && !this.isOver(next, time) && next.start - session.end <= 2 * this.gapMs
+      if (this.isOver(session, time) && !mayMerge) sessions.delete(session.start)
+    }
+    this.setTimer(this.timers, sessions.items(firstEnd, Infinity, 1)[0]?.end ?? NEVER, key)
+  }
+
+  /** Returns the sessions that end at `from` or later, and are over at a time. */
+  private over(sessions: Sessions, from: number, time: number): Session[] {
+    return sessions.items(from, time - this.keptMs).filter((session) => this.isOver(session, time))
   }
 
   private isOver({ end }: Session, time: number): boolean {
     return end + this.keptMs < time
   }
 
-  /** Sets a timer for the session that ends first. */
-  private setTimer(timers: Timers, sessions: readonly Session[], key: unknown): void {
-    if (sessions.length > 0) timers.set(Math.min(...sessions.map(({ end }) => end)) + this.keptMs + 1, key)
+  private setTimer(timers: Timers, end: number, key: unknown): void {
+    if (end < NEVER) timers.set(end + this.keptMs + 1, key)
   }
 
   private emitFinal(key: unknown, { start, end, states }: Session): void {
     const value = { key, start, end, ...this.step.combined.result(states) }
     this.emit(new Row(key, value, { timestamp: end, headers: NO_HEADERS }))
   }
-}
-
-function latestEnd(sessions: readonly Session[]): number {
-  return Math.max(...sessions.map(({ end }) => end))
 }

@@ -1,13 +1,40 @@
+import type { CombinedAggregate, States } from '../api/aggregates.ts'
 import { NO_HEADERS, Row, timerRow } from '../row.ts'
+import { finite } from '../task/event-time.ts'
 import type { WindowKey } from '../task/keys.ts'
 import { type StepContext, isEmpty } from '../task/step-context.ts'
+import { type Branch, TimeTree, type TreeLayout, type TreeStores, treeStores } from '../task/time-tree.ts'
 import { closingTimers } from './closing-timers.ts'
 import type { WindowStep } from './fixed-windows.ts'
-import { Instants, type InstantsDeps } from './instants.ts'
 
-/** The name of the store that has the further parts of busy keys. */
-export function partsStore({ store }: WindowStep): string {
-  return `${store}-parts`
+/** The records of a key with the same timestamp. */
+interface Instant {
+  readonly time: number
+  readonly states: States
+}
+
+interface Leaf {
+  readonly instants: readonly Instant[]
+}
+
+export type SlideNode = Leaf | Branch<States>
+type Instants = TimeTree<Instant, Leaf, States>
+
+export function slideLayout({ merge }: CombinedAggregate<unknown>): TreeLayout<Instant, Leaf, States> {
+  return {
+    itemsOf: ({ instants }) => instants,
+    toLeaf: (instants) => ({ instants }),
+    timeOf: ({ time }) => time,
+    summaries: { of: ({ states }) => states, merge },
+  }
+}
+
+/**
+ * Returns the end time of a key's last closed window, or -Infinity. It is stored to prevent duplicate final results: a
+ * window can have two timers, and records can still arrive after idle inputs have caused a window to close.
+ */
+function closedEnd({ root }: Instants): number {
+  return (root as { readonly closed?: number | null }).closed ?? -Infinity
 }
 
 /**
@@ -22,7 +49,8 @@ export class SlidingOperator {
   private readonly context: StepContext
   private readonly step: WindowStep
   private readonly sizeMs: number
-  private readonly state: InstantsDeps
+  private readonly stores: TreeStores<SlideNode>
+  private readonly layout: TreeLayout<Instant, Leaf, States>
   /** Sets a timer to close a window. `end` is exclusive here: the window's last millisecond plus 1. */
   private readonly setTimer: (end: number, key: unknown) => void
   private readonly emit: (row: Row) => void
@@ -31,7 +59,8 @@ export class SlidingOperator {
     this.context = context
     this.step = step
     this.sizeMs = sizeMs
-    this.state = { roots: context.store(step.store), parts: context.store(partsStore(step)), combined: step.combined }
+    this.stores = treeStores(context, step.store)
+    this.layout = slideLayout(step.combined)
     const isFinal = step.emit === 'onClose'
     this.setTimer = closingTimers(context, {
       ...step,
@@ -54,13 +83,19 @@ export class SlidingOperator {
       this.close(closed - 1, key)
       this.setTimer(closed, key)
     }
-    const instants = new Instants(this.state, key)
-    const firstOpenEnd = Math.max(closed, instants.closed + 1)
+    const instants = this.instantsOf(key)
+    const lastClosed = closedEnd(instants)
+    const firstOpenEnd = Math.max(closed, lastClosed + 1)
     const firstEnd = Math.max(time, firstOpenEnd)
     // If the record's own window has closed, only an open window of another record can account for it.
     if (time < firstOpenEnd && this.starts(instants, firstEnd, time + sizeMs, 1).length === 0)
       return this.context.late(row)
-    const isNew = instants.add(time, value)
+    let isNew = false
+    instants.fields = { closed: finite(lastClosed) }
+    instants.put(time, (same) => {
+      isNew = same === undefined
+      return { time, states: this.step.combined.add(same?.states, value) }
+    })
     if (isNew) {
       this.setTimer(time + 1, key)
       this.setTimer(time + 1 + sizeMs + 1, key)
@@ -71,41 +106,49 @@ export class SlidingOperator {
       this.emitResult(instants, { key, start }, row)
   }
 
+  private instantsOf(key: unknown): Instants {
+    return new TimeTree(this.stores, this.layout, key)
+  }
+
   /**
    * Returns the sorted starts of the windows that end from `from` to `to`. `limit` applies to each of the two windows
    * that a record defines.
    */
   private starts(instants: Instants, from: number, to: number, limit?: number): number[] {
     const { sizeMs } = this
-    const ending = instants.times(from, to, limit).map((time) => time - sizeMs)
-    const following = instants.times(from - sizeMs - 1, to - sizeMs - 1, limit).map((time) => time + 1)
+    const ending = instants.items(from, to, limit).map(({ time }) => time - sizeMs)
+    const following = instants.items(from - sizeMs - 1, to - sizeMs - 1, limit).map(({ time }) => time + 1)
     if (ending.length === 0 || following.length === 0) return ending.length === 0 ? following : ending
     return [...new Set([...ending, ...following])].sort((a, b) => a - b)
   }
 
   /** Closes the windows of a key that end at `end` or before it. */
   private close(end: number, key: unknown): void {
-    const instants = new Instants(this.state, key)
-    if (end <= instants.closed) return
+    const instants = this.instantsOf(key)
+    const closed = closedEnd(instants)
+    if (end <= closed) return
     if (this.step.emit === 'onClose')
-      for (const start of this.starts(instants, instants.closed + 1, end))
+      for (const start of this.starts(instants, closed + 1, end))
         this.emitResult(instants, { key, start }, { timestamp: start + this.sizeMs, headers: NO_HEADERS })
+    instants.fields = { closed: end }
+    instants.timestamp = end
     // No later window can contain the records before this window's start.
-    instants.close(end - this.sizeMs, end)
+    if (instants.firstTime < end - this.sizeMs) instants.deleteBefore(end - this.sizeMs)
+    else instants.save()
   }
 
   /** Cleans up the windows that end at or before `end`, once the watermark rules out more records for them. */
   private forget(end: number, key: unknown): void {
     if (this.step.emit === 'onChange') this.close(end, key)
-    const { isEmpty: hasNone, closed } = new Instants(this.state, key)
-    if (hasNone && closed <= end) this.state.roots.delete(key, end)
+    const instants = this.instantsOf(key)
+    if (instants.firstTime === Infinity && closedEnd(instants) <= end) this.stores.roots.delete(key, end)
   }
 
   /** Emits the result of a window, unless it is empty. */
   private emitResult(instants: Instants, { key, start }: WindowKey, from: Pick<Row, 'timestamp' | 'headers'>): void {
     const end = start + this.sizeMs
     try {
-      const states = instants.merge(start, end)
+      const states = instants.summary(start, end)
       if (states !== undefined) this.emit(new Row(key, { key, start, end, ...this.step.combined.result(states) }, from))
     } catch (error) {
       this.context.failed(error, timerRow(key, from.timestamp))

@@ -1,5 +1,7 @@
+import { getOrInsert } from '@millrace/base'
 import { NO_HEADERS, Row } from '../row.ts'
-import { type Item, Lists } from '../task/lists.ts'
+import type { PartKey } from '../task/keys.ts'
+import { type Item, Lists, type Span, type VisitedRange } from '../task/lists.ts'
 import { type StepContext, isEmpty } from '../task/step-context.ts'
 import { closingTimers } from './closing-timers.ts'
 
@@ -34,6 +36,9 @@ type SideName = 'left' | 'right'
 
 interface Side {
   readonly records: Lists<unknown, unknown>
+  readonly spans: VisitedRange['spans']
+  /** Discards the `spans` of a list that is deleted. */
+  readonly forget: (key: unknown, start: number) => void
   /** A record at `time` can match records from `time - beforeMs` to `time + afterMs`. */
   readonly beforeMs: number
   readonly afterMs: number
@@ -61,10 +66,18 @@ export class StreamJoinOperator {
 
   constructor(context: StepContext, join: StreamJoin) {
     const { stores, beforeMs, afterMs, kind } = join
-    const side = (name: SideName, store: string): Pick<Side, 'records' | 'emitMatch'> => ({
-      records: new Lists(context.store(store)),
-      emitMatch: (row, match) => this.emitPair(row, name, match),
-    })
+    const side = (name: SideName, store: string): Omit<Side, 'beforeMs' | 'afterMs' | 'isOuter'> => {
+      const spans = new Map<string, Span[]>()
+      const idOf = (key: unknown, start: number): string => `${start} ${context.keyId(key)}`
+      const forget: Side['forget'] = (key, start) => void (spans.size > 0 && spans.delete(idOf(key, start)))
+      context.onErase(store, ({ key }) => forget((key as PartKey).key, (key as PartKey).start))
+      return {
+        records: new Lists(context.store(store)),
+        spans: (key, start) => getOrInsert(spans, idOf(key, start), () => []),
+        forget,
+        emitMatch: (row, match) => this.emitPair(row, name, match),
+      }
+    }
     this.context = context
     this.join = join
     this.keptMs = beforeMs + afterMs
@@ -120,7 +133,9 @@ export class StreamJoinOperator {
       matches.push(item)
       return item.mark === WAITING ? { ...item, mark: DONE } : undefined
     }
-    for (let start = this.startOf(from); start <= to; start += this.spanMs) other.records.visit(row.key, start, visit)
+    const range = { from: oldest, to, spans: other.spans }
+    for (let start = this.startOf(from); start <= to; start += this.spanMs)
+      other.records.visit(row.key, start, visit, range)
     if (matches.length > 1) matches.sort((a, b) => a.time - b.time)
     return hasMissed && matches.length === 0 ? null : matches
   }
@@ -143,24 +158,27 @@ export class StreamJoinOperator {
 
   private emitUnmatched(end: number, key: unknown): void {
     for (const name of ['left', 'right'] as const) {
-      const { records, afterMs, isOuter } = this.sides[name]
+      const { records, spans, afterMs, isOuter } = this.sides[name]
       const time = end - afterMs - 1
       if (!isOuter) continue
-      records.visit(key, this.startOf(time), (item) => {
+      const giveUp = (item: Item<unknown>): Item<unknown> | void => {
         if (item.time > time || item.mark !== WAITING) return undefined
         this.emitPair(new Row(key, item.value, { timestamp: item.time, headers: NO_HEADERS }), name, null)
         return { ...item, mark: ALONE }
-      })
+      }
+      // Each waiting record has a timer of its own.
+      records.visit(key, this.startOf(time), giveUp, { from: time, to: time, spans })
     }
   }
 
   /** Deletes the lists whose records can no longer match, and counts the records that never did. */
   private clear(end: number, key: unknown): void {
-    for (const { records, afterMs } of Object.values(this.sides)) {
+    for (const { records, forget, afterMs } of Object.values(this.sides)) {
       const start = end - this.lifeMs
       if (this.startOf(start) === start) {
         records.visit(key, start, this.countUnmatched)
         records.clear(key, start, start)
+        forget(key, start)
       }
       // Earlier releases set a list's timer for the end of its join windows, which is too early.
       const early = end - afterMs - this.spanMs

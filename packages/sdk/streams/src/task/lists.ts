@@ -19,6 +19,17 @@ export interface Chunk<T> {
   readonly last: number
 }
 
+/** A range of times, with both ends inclusive. */
+export interface Span {
+  readonly from: number
+  readonly to: number
+}
+
+export interface VisitedRange extends Span {
+  /** Returns the array in which `visit` caches the span of each part. It must be discarded if the list loses items. */
+  readonly spans: (key: unknown, start: number) => Span[]
+}
+
 /**
  * Lists are split into parts of this size, so that changelog records stay small and adding an item does not rewrite the
  * whole list.
@@ -72,15 +83,24 @@ export class Lists<K, T> {
     else if (last < head.last) this.store.set(first, { items: head.items, last }, timestamp)
   }
 
-  /** Calls `visit` with each item in insertion order. If `visit` returns an item, it replaces the visited one. */
-  visit(key: K, start: number, visit: (item: Item<T>) => Item<T> | void): void {
+  /**
+   * Calls `visit` with each item in insertion order. If `visit` returns an item, it replaces the visited one. With a
+   * `range`, it can leave out the parts that have no item in it.
+   */
+  visit(key: K, start: number, visit: (item: Item<T>) => Item<T> | void, range?: VisitedRange): void {
     const head = this.store.get({ key, start, part: 0 })
     if (head === undefined) return
-    this.visitChunk({ key, start, part: 0 }, head, visit)
-    for (let part = 1; part <= head.last; part++) {
+    const spans = head.last > 0 ? range?.spans(key, start) : undefined
+    const { from = -Infinity, to = Infinity } = range ?? {}
+    for (let part = 0; part <= head.last; part++) {
+      const span = spans?.[part]
+      if (span !== undefined && (span.from > to || span.to < from)) continue
       const at = { key, start, part }
-      const found = this.store.get(at)
-      if (found !== undefined) this.visitChunk(at, found, visit)
+      const found = part === 0 ? head : this.store.get(at)
+      if (found === undefined) continue
+      // The last part can still grow.
+      if (spans !== undefined && part < head.last) spans[part] ??= spanOf(found.items)
+      this.visitChunk(at, found, visit)
     }
   }
 
@@ -97,6 +117,11 @@ export class Lists<K, T> {
     const last = this.store.get({ key, start, part: 0 })?.last ?? 0
     for (let part = 0; part <= last; part++) this.store.delete({ key, start, part }, timestamp)
   }
+}
+
+function spanOf(items: readonly Item<unknown>[]): Span {
+  const times = items.map(({ time }) => time)
+  return { from: Math.min(...times), to: Math.max(...times) }
 }
 
 /** The store of `Lists`. */

@@ -1,6 +1,6 @@
 import { json } from '@millrace/client'
 import { type Aggregate, type App, collect, count, type Stream, streams, testDriver } from '@millrace/streams'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import type { Emit } from '../../src/steps/fixed-windows.ts'
 import { randomNumbers } from '../nexmark/events.ts'
 import { Worker } from '../task/worker.ts'
@@ -111,4 +111,85 @@ it('a query of a sliding window shows the open instants of a busy key', () => {
   for (let at = 0; at < 100; at++) driver.topic('in').send({ key: 'a', value: 1, timestamp: START + at })
   const open = Array.from({ length: 52 }, (_, at) => ({ time: START + 48 + at, all: 1 }))
   expect(driver.store('step').entries()).toEqual([{ key: 'a', value: open }])
+})
+
+it.each([1, 2, 3])('sessions of a busy key are right across restarts (seed %d)', (seed) => {
+  const random = randomNumbers(seed)
+  const times = Array.from({ length: 600 }, (_, at) => START + 12 * at - random(4000))
+  const app = streams('busy')
+  numbers(app).window({ session: 10, late: 4000 }).aggregate('step', { n: count() }, { emit: 'onClose' }).to('out')
+  const worker = new Worker(app)
+  for (const time of times) {
+    worker.process('a', time, time)
+    if (random(20) > 0) continue
+    worker.commit()
+    if (random(3) === 0) worker.start()
+  }
+  worker.process('b', 0, END)
+  worker.commit()
+  const sessions: { key: string; start: number; end: number; n: number }[] = []
+  for (const time of times.toSorted((a, b) => a - b)) {
+    const last = sessions.at(-1)
+    if (last !== undefined && time <= last.end + 10) Object.assign(last, { end: time, n: last.n + 1 })
+    else sessions.push({ key: 'a', start: time, end: time, n: 1 })
+  }
+  expect(worker.results).toEqual(sessions)
+  expect(storedKeys(worker)).toEqual([])
+})
+
+it('an as-of join finds each of many versions of a key, and drops the old ones', () => {
+  const random = randomNumbers(1)
+  const times = Array.from({ length: 600 }, (_, at) => START + 10 * at - random(2000))
+  const app = streams('busy')
+  const input = numbers(app)
+  const [versions, lookups] = [input.filter((value) => value > 0), input.filter((value) => value < 0)]
+  lookups.asOf('step', versions, { keep: 3000 }, (_, version) => version).to('out')
+  const worker = new Worker(app)
+  for (const [at, time] of times.entries()) {
+    worker.process('a', time, time)
+    worker.process('a', -1, time + 7)
+    expect(worker.results).toEqual([Math.max(...times.slice(0, at + 1).filter((other) => other <= time + 7))])
+    if (random(20) > 0) continue
+    worker.commit()
+    worker.start()
+  }
+  worker.process('b', 1, END - 5000)
+  worker.process('a', 1, END - 4000)
+  worker.process('b', 1, END)
+  worker.process('a', 1, END)
+  worker.commit()
+  expect(storedKeys(worker)).toEqual(['step a'])
+})
+
+const BUSY_STEPS: Readonly<Record<string, (input: Stream<string, number>) => Stream<string, unknown>>> = {
+  sessions: (input) => input.window({ session: 1, late: 1e6 }).aggregate('step', { n: count() }, { emit: 'onClose' }),
+  'as-of join': (input) => input.asOf('step', input, { keep: 1e6 }, (a, b) => a + b),
+  'left join': (input) =>
+    input.join(
+      'step',
+      input.filter(() => false),
+      { within: 1e6, kind: 'left' },
+      (a) => a,
+    ),
+}
+
+it.each(Object.entries(BUSY_STEPS))('%s: the state that a record reads and writes hardly grows', (_, step) => {
+  const cost = (records: number): number => {
+    const app = streams('busy')
+    step(numbers(app)).to('out')
+    const worker = new Worker(app)
+    using reads = vi.spyOn(worker.database, 'get')
+    let bytes = 0
+    for (let at = 0; at < records; at++) {
+      worker.process('a', 1, START + 5 * at)
+      if (at % 20 === 0) for (const { value } of worker.commit().changes) bytes += value?.length ?? 0
+    }
+    worker.commit()
+    worker.process('b', 0, END)
+    expect(worker.results.length).toBeGreaterThanOrEqual(records - 1)
+    for (const { value } of reads.mock.results) bytes += value?.value.length ?? 0
+    return bytes / records
+  }
+  // A tree gains a level. A cost in proportion to the state would be ten times as high.
+  expect(cost(4000)).toBeLessThan(3 * cost(400))
 })
