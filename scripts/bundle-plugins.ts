@@ -14,6 +14,7 @@ const LAZY: ReadonlySet<string> = new Set([
   'classic-level',
   'level',
   'lz4-napi',
+  'snappy',
 ])
 const PREFIX = '\0lazy:'
 

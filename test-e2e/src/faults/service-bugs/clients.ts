@@ -21,7 +21,7 @@ export const CLIENTS = {
 
 async function bundled(name: string): Promise<readonly string[]> {
   const file = join(HERE, '../../../../.cache/service-bugs', `${name}.mjs`)
-  const external = [/^@node-rs\//, 'lz4-napi', 'aws-msk-iam-sasl-signer-js', 'google-auth-library']
+  const external = [/^@node-rs\//, 'lz4-napi', 'snappy', 'aws-msk-iam-sasl-signer-js', 'google-auth-library']
   await build({ input: join(HERE, `${name}.ts`), platform: 'node', external, output: { file, codeSplitting: false } })
   return ['env', `NODE_COMPILE_CACHE=${file}.cache`, process.execPath, file]
 }

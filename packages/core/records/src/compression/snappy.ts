@@ -1,8 +1,5 @@
-// The library ships no types. This reference loads our declarations even when another package compiles this file.
-// oxlint-disable-next-line typescript/triple-slash-reference
-/// <reference path="./snappyjs.d.ts" />
 import { concatBytes, ErrorCode } from '@millrace/base'
-import snappyjs from 'snappyjs'
+import { compressSync, uncompressSync } from 'snappy'
 import { InvalidBatch } from '../errors.ts'
 import { readInt32, writeInt32 } from '../integers.ts'
 
@@ -13,12 +10,14 @@ const XERIAL_HEADER_BYTES = 16
 const XERIAL_VERSION = 1
 /** The block size of snappy-java, whose readers keep one block in memory. */
 const XERIAL_BLOCK_BYTES = 32 * 1024
+/** Makes the library free its memory at once. Otherwise the memory is held until a later turn of the event loop. */
+const COPIED = { copyOutputData: true }
 
 /** Compresses in the stream format of snappy-java, which every client reads. */
 export function compressSnappy(bytes: Uint8Array): Uint8Array {
   const parts: Uint8Array[] = [XERIAL_MAGIC, int32(XERIAL_VERSION), int32(XERIAL_VERSION)]
   for (let at = 0; at < bytes.length; at += XERIAL_BLOCK_BYTES) {
-    const block = snappyjs.compress(plain(bytes.subarray(at, at + XERIAL_BLOCK_BYTES)))
+    const block = compressSync(bytes.subarray(at, at + XERIAL_BLOCK_BYTES), COPIED)
     parts.push(int32(block.length), block)
   }
   return concatBytes(parts)
@@ -28,14 +27,6 @@ function int32(value: number): Uint8Array {
   const bytes = new Uint8Array(4)
   writeInt32(bytes, 0, value)
   return bytes
-}
-
-/**
- * Returns the bytes as a plain Uint8Array, without copying. Given a Buffer, the snappy library would also return a
- * Buffer.
- */
-function plain(bytes: Uint8Array): Uint8Array {
-  return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
 }
 
 /**
@@ -74,8 +65,8 @@ function isXerial(bytes: Uint8Array): boolean {
 }
 
 function inflateBlocks(blocks: readonly Uint8Array[], limit: number): Uint8Array {
-  const lengths = blocks.map((block) => preamble(block))
-  const total = lengths.reduce((sum, { length }) => sum + length, 0)
+  // The library has no size limit, but it rejects a block that differs from the length at its beginning.
+  const total = blocks.reduce((sum, block) => sum + preamble(block).length, 0)
   if (total > limit)
     throw new InvalidBatch(
       ErrorCode.MESSAGE_TOO_LARGE,
@@ -85,13 +76,14 @@ function inflateBlocks(blocks: readonly Uint8Array[], limit: number): Uint8Array
   const capacity = blocks.reduce((sum, block) => sum + block.length * 64, 0)
   if (total > capacity)
     throw corrupt(`the data has an uncompressed length of ${total} bytes, but can hold at most ${capacity}`)
-  const out = new Uint8Array(total)
+  if (blocks.length === 1) return inflateBlock(blocks[0] as Uint8Array)
+  const out = Buffer.allocUnsafeSlow(total)
   let at = 0
-  blocks.forEach((block, i) => {
-    const { length, after } = lengths[i] as { length: number; after: number }
-    inflateBlock(block, after, out.subarray(at, at + length))
-    at += length
-  })
+  for (const block of blocks) {
+    const inflated = inflateBlock(block)
+    out.set(inflated, at)
+    at += inflated.length
+  }
   return out
 }
 
@@ -109,55 +101,15 @@ export function preamble(block: Uint8Array): { length: number; after: number } {
   throw corrupt('a block does not begin with a valid length')
 }
 
-/**
- * Decodes one raw snappy block, which must fill `out` exactly. The library's decoder is not used because it can loop
- * forever: a literal length of 2^31 makes it move backwards.
- */
-function inflateBlock(block: Uint8Array, from: number, out: Uint8Array): void {
-  let at = from
-  let end = 0
-  while (at < block.length) {
-    const tag = block[at++] as number
-    const kind = tag & 3
-    if (kind === 0) {
-      const extra = (tag >>> 2) - 59
-      const length = (extra <= 0 ? tag >>> 2 : littleEndian(block, at, extra)) + 1
-      at += Math.max(extra, 0)
-      if (length > block.length - at || length > out.length - end)
-        throw corrupt('a literal extends past the end of its block')
-      copyLiteral(block, at, out, end, length)
-      at += length
-      end += length
-      continue
-    }
-    const width = kind === 1 ? 1 : kind === 2 ? 2 : 4
-    const length = kind === 1 ? ((tag >>> 2) & 7) + 4 : (tag >>> 2) + 1
-    const offset = littleEndian(block, at, width) + (kind === 1 ? (tag >>> 5) * 256 : 0)
-    at += width
-    if (offset === 0 || offset > end || length > out.length - end)
-      throw corrupt('a copy refers to bytes outside its block')
-    // Copy byte by byte, because source and target may overlap.
-    for (let i = 0; i < length; i++, end++) out[end] = out[end - offset] as number
+function inflateBlock(block: Uint8Array): Uint8Array {
+  try {
+    // A large block is not copied, because that would need twice its size.
+    return uncompressSync(block, block.length <= 2 * XERIAL_BLOCK_BYTES ? COPIED : null) as Buffer
+  } catch (error) {
+    throw corrupt('a block cannot be decompressed', error)
   }
-  if (end !== out.length) throw corrupt(`a block has an uncompressed length of ${out.length} bytes, but holds ${end}`)
 }
 
-// oxlint-disable-next-line max-params -- the arguments of a copy, in the innermost loop.
-function copyLiteral(from: Uint8Array, at: number, into: Uint8Array, to: number, length: number): void {
-  if (length > 32) {
-    into.set(from.subarray(at, at + length), to)
-    return
-  }
-  for (let i = 0; i < length; i++) into[to + i] = from[at + i] as number
-}
-
-function littleEndian(bytes: Uint8Array, at: number, width: number): number {
-  if (width > bytes.length - at) throw corrupt('the data ends inside an element')
-  let value = 0
-  for (let i = width - 1; i >= 0; i--) value = value * 256 + (bytes[at + i] as number)
-  return value
-}
-
-function corrupt(message: string): InvalidBatch {
-  return new InvalidBatch(ErrorCode.INVALID_RECORD, `snappy: ${message}`)
+function corrupt(message: string, cause?: unknown): InvalidBatch {
+  return new InvalidBatch(ErrorCode.INVALID_RECORD, `snappy: ${message}`, cause)
 }
