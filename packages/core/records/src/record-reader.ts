@@ -152,7 +152,8 @@ export class RecordReader {
   }
   /** The headers of the record, decoded at every call. */
   get headers(): RecordHeader[] {
-    const headers: RecordHeader[] = []
+    // oxlint-disable-next-line unicorn/no-new-array -- an empty array would grow to 17 elements at the first header
+    const headers = new Array<RecordHeader>(this.headerCount)
     const after = this.reader.at
     this.reader.at = this.headersAt
     this.walkHeaders(headers)
@@ -205,10 +206,11 @@ export class RecordReader {
       const keyAt = this.skipBytes(keyLength)
       const valueLength = this.lengthOrNull('header value')
       const valueAt = this.skipBytes(valueLength)
-      into?.push({
+      if (into === null) continue
+      into[i] = {
         key: headerKey(reader.bytes, keyAt, keyLength),
         value: valueLength < 0 ? null : this.view(valueAt, valueLength),
-      })
+      }
     }
   }
 

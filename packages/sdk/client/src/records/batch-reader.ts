@@ -45,12 +45,10 @@ export interface ReadRange {
 const CORRUPT_LOG_FIX =
   'The broker log is corrupt: repair it (millrace log repair), or start after this offset to read the other records.'
 
+type ViewConstructor = new (memory: ArrayBufferLike, at: number, length: number) => Uint8Array
+
 /** Node's internal constructor for `Buffer` views, which skips the argument checks of `Buffer.from`. */
-const BufferView = Reflect.get(Buffer, Symbol.species) as new (
-  memory: ArrayBufferLike,
-  at: number,
-  length: number,
-) => Buffer
+const BufferView = Reflect.get(Buffer, Symbol.species) as ViewConstructor
 const NO_HEADERS: readonly RecordHeader[] = Object.freeze([])
 
 /** Describes the complete batches in a partition's fetched data. A partial batch may follow them. */
@@ -165,9 +163,8 @@ export class BatchReader {
     if (name === null) throw new Error('unknown compression codec')
     const section = name === 'none' ? undefined : inflateStored(name, recordsSection(batch, 0), maxDecompressedBytes)
     this.recordBytes = (section ?? batch).length
-    return this.range.asBuffers === true || Buffer.isBuffer(section ?? batch)
-      ? new BufferRecordReader(batch, section)
-      : new RecordReader(batch, 0, section, { roundsTimes: true })
+    const View = this.range.asBuffers === true || Buffer.isBuffer(section ?? batch) ? BufferView : Uint8Array
+    return new ViewReader(batch, section, View)
   }
 
   /** Returns the reader if it has stopped before the end of the batch. */
@@ -195,21 +192,23 @@ export class BatchReader {
 }
 
 /**
- * A record reader that creates its `Buffer` views directly, which is faster than `subarray`. Creating views is the main
+ * A record reader that creates its views directly, which is faster than `subarray`. Creating views is the main
  * cost of reading a small record.
  */
-class BufferRecordReader extends RecordReader {
+class ViewReader extends RecordReader {
   private readonly memory: ArrayBufferLike
   private readonly start: number
+  private readonly View: ViewConstructor
 
-  constructor(batch: Uint8Array, section: Uint8Array | undefined) {
+  constructor(batch: Uint8Array, section: Uint8Array | undefined, View: ViewConstructor) {
     super(batch, 0, section, { roundsTimes: true })
     this.memory = (section ?? batch).buffer
     this.start = (section ?? batch).byteOffset
+    this.View = View
   }
 
-  protected override view(at: number, length: number): Buffer {
-    return new BufferView(this.memory, this.start + at, length)
+  protected override view(at: number, length: number): Uint8Array {
+    return new this.View(this.memory, this.start + at, length)
   }
 }
 

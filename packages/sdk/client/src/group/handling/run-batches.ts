@@ -76,11 +76,14 @@ export async function runBatches<K, V>(
       () => fetchLoop.end(task),
       (error: unknown) => fetchLoop.failed(task, error, records.filter(isUnhandled)),
     )
+  }
+  // The next batch is decoded only after `handle` has returned, so that the garbage collector need not keep this one.
+  const next = (): void => {
     running--
     begin()
   }
   const begin = (): boolean => {
-    for (let task; running < concurrency && (task = fetchLoop.take()) !== null; void handle(task)) running++
+    for (let task; running < concurrency && (task = fetchLoop.take()) !== null; void handle(task).then(next)) running++
     return fetchLoop.isStopped
   }
 
