@@ -123,8 +123,8 @@ export function writeVarlong(into: Uint8Array, at: number, value: number): numbe
   // Write the sign and the lowest six bits first, so that no intermediate value exceeds the precision of a double.
   const magnitude = zigzagMagnitude(value)
   let rest = Math.floor(magnitude / 64)
-  into[at++] = ((magnitude % 64) << 1) | (value < 0 ? 1 : 0) | (rest > 0 ? 0x80 : 0)
-  for (; rest > 0; rest = Math.floor(rest / 128)) into[at++] = (rest % 128) | (rest >= 128 ? 0x80 : 0)
+  into[at++] = ((magnitude & 63) << 1) | (value < 0 ? 1 : 0) | (rest > 0 ? 0x80 : 0)
+  for (; rest > 0; rest = Math.floor(rest / 128)) into[at++] = (rest & 127) | (rest >= 128 ? 0x80 : 0)
   return at
 }
 

@@ -32,3 +32,5 @@ export { keyAsText, keyMeaning, prefixTest, toSelections } from './admin/erased-
 export { selectedKey } from './admin/erasure.ts'
 export { findConsumerGroups } from './dead-letters/origin.ts'
 export { MAX_ERASED_KEYS } from '@millrace/protocol'
+export type { OutcomeFormat } from './producer/outcomes.ts'
+export { isHeaderObject } from './records/record-checks.ts'

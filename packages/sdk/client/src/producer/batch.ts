@@ -51,11 +51,27 @@ export interface Withdrawal {
   readonly error: Error
 }
 
+/** The size that a batch is expected to reach. It can grow beyond that, at the cost of copying. */
+export interface BatchCapacity {
+  readonly bytes: number
+  readonly records: number
+}
+
+function withRoom<T>(length: number): T[] {
+  // oxlint-disable-next-line unicorn/no-new-array -- the other ways to set a length are many times slower
+  return new Array<T>(length)
+}
+
 /** Replaces the waiter of a withdrawn record. */
 const NO_WAITER: Waiter = { sent: () => undefined, failed: () => undefined }
 
 /** The approximate memory overhead of a record, for its promise and list entries. */
 export const RECORD_OVERHEAD_BYTES = 128
+
+/** The approximate size of a record. It need not be exact, because it only affects where a batch ends. */
+export function contentBytes({ key, value }: RecordContent): number {
+  return 16 + (key?.length ?? 0) + (value?.length ?? 0)
+}
 
 /**
  * Records of one partition that are sent together. A sealed batch does not change, so a
@@ -84,9 +100,10 @@ export class ProducerBatch {
   /** Whether this batch's outcome is unknown until a later batch is answered. See `PartitionQueue.markUnresolved`. */
   isUnresolved = false
   private buffer: RecordBuffer
-  private waiters: Waiter[] = []
-  private indexes: number[] = []
-  private timestamps: number[] = []
+  /** The waiter, index and timestamp of each record. The lists may have unused room after the last record. */
+  private waiters: Waiter[]
+  private indexes: number[]
+  private timestamps: number[]
   private encoded: Uint8Array | null = null
   /**
    * Records whose `send` was aborted. They are removed from the batch as soon as it is certain that the batch was not
@@ -101,12 +118,19 @@ export class ProducerBatch {
   /** The number of attempts that may or may not have written the batch. */
   private unclearAttempts = 0
 
-  constructor(first: Pick<PendingRecord, 'deadline' | 'epoch' | 'delivery'>, openedAt: number, capacity: number) {
+  constructor(
+    first: Pick<PendingRecord, 'deadline' | 'epoch' | 'delivery'>,
+    openedAt: number,
+    capacity: BatchCapacity,
+  ) {
     this.openedAt = openedAt
     this.deadline = first.deadline
     this.epoch = first.epoch
     this.delivery = first.delivery
-    this.buffer = new RecordBuffer(capacity)
+    this.buffer = new RecordBuffer(capacity.bytes)
+    this.waiters = withRoom(capacity.records)
+    this.indexes = withRoom(capacity.records)
+    this.timestamps = withRoom(capacity.records)
   }
 
   get sealed(): boolean {
@@ -141,11 +165,11 @@ export class ProducerBatch {
 
   /** Adds a record; returns the number of additional bytes in the producer's buffer. */
   add(content: RecordContent, timestamp: number, caller: { readonly waiter: Waiter; readonly index: number }): number {
-    const before = this.buffer.size
+    const { size: before, count: at } = this.buffer
     this.buffer.append(content, timestamp)
-    this.waiters.push(caller.waiter)
-    this.indexes.push(caller.index)
-    this.timestamps.push(timestamp)
+    this.waiters[at] = caller.waiter
+    this.indexes[at] = caller.index
+    this.timestamps[at] = timestamp
     const grown = this.buffer.size - before + RECORD_OVERHEAD_BYTES
     this.bufferedBytes += grown
     return grown
@@ -183,7 +207,7 @@ export class ProducerBatch {
     response: { readonly baseOffset: number; readonly logAppendTimeMs: number },
   ): void {
     const { baseOffset, logAppendTimeMs } = response
-    for (let at = 0; at < this.waiters.length; at++)
+    for (let at = 0; at < this.count; at++)
       this.waiters[at]?.sent(this.indexes[at] as number, {
         topic,
         partition,
@@ -193,7 +217,7 @@ export class ProducerBatch {
   }
 
   fail(error: Error): void {
-    for (let at = 0; at < this.waiters.length; at++) this.failOne(at, error)
+    for (let at = 0; at < this.count; at++) this.failOne(at, error)
   }
 
   failOne(at: number, error: Error): void {
@@ -248,7 +272,10 @@ export class ProducerBatch {
     const parts = groups
       .filter((group) => group.length > 0)
       .map((group) => {
-        const batch = new ProducerBatch(this, this.openedAt, Math.ceil((this.size * group.length) / this.count))
+        const batch = new ProducerBatch(this, this.openedAt, {
+          bytes: Math.ceil((this.size * group.length) / this.count),
+          records: group.length,
+        })
         for (const at of group) {
           const content = contents[at] as (typeof contents)[number]
           batch.add(content, content.timestamp, {
@@ -278,7 +305,7 @@ export class ProducerBatch {
    * search starts at the previous match to avoid quadratic time.
    */
   private indexOf({ waiter, index }: Withdrawal): number {
-    const { length } = this.waiters
+    const length = this.count
     for (let step = 0; step < length; step++) {
       const at = (this.found + step) % length
       if (this.waiters[at] === waiter && this.indexes[at] === index) return (this.found = at)

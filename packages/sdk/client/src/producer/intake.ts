@@ -21,7 +21,7 @@ export interface IntakeDeps {
   readonly signal: AbortSignal
   /** Whether the application has its own partitioner, which may hash something other than the key. */
   readonly hasCustomPartitioner: boolean
-  readonly chooser: { choose(record: ProducerRecord, topic: TopicMetadata): number }
+  readonly chooser: { choose(record: ProducerRecord, topic: TopicMetadata, now: number): number }
 }
 
 /** A record that cannot be added to a batch yet. */
@@ -83,7 +83,7 @@ export class ProducerIntake {
   add(accepted: PendingRecord, now: number, encoding: WaitingRecord['encoding'] = null): void {
     const { topic: name } = accepted.record
     const topic = this.usableMetadata(accepted.record, now)
-    const isNext = topic !== null && this.waitingForMemory.length === 0 && !this.waitingForTopic.has(name)
+    const isNext = topic !== null && this.waitingForMemory.length === 0 && !this.isWaitingFor(name)
     const isNew = topic !== null && (accepted.record.partition ?? 0) >= topic.partitions.length
     if (isNext && encoding === null && this.hasCapacity && !isNew) return this.appendToBatch(accepted, topic, now)
     const own = encoding === null ? { ...accepted, record: ownRecord(accepted.record, this.deps) } : accepted
@@ -164,6 +164,10 @@ export class ProducerIntake {
     const { cluster, signal } = this.deps
     const timeoutMs = Math.max(Math.ceil(deadline - cluster.world.now()), 2 * UNKNOWN_TOPIC_TIMEOUT_MS)
     return { signal, timeoutMs, setting: 'deliveryTimeoutMs' }
+  }
+
+  private isWaitingFor(topic: string): boolean {
+    return this.waitingForTopic.size > 0 && this.waitingForTopic.has(topic)
   }
 
   private endDraining(): void {
@@ -334,7 +338,7 @@ export class ProducerIntake {
     const count = topic.partitions.length
     let partition: number
     try {
-      partition = record.partition ?? this.deps.chooser.choose(record, topic)
+      partition = record.partition ?? this.deps.chooser.choose(record, topic, now)
     } catch (error) {
       return this.fail(accepted, error as Error)
     }

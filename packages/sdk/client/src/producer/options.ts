@@ -43,7 +43,8 @@ interface SendingOptions {
   readonly compressionLevel?: number
   /**
    * How long a batch waits for more records. The wait is capped at half of `deliveryTimeoutMs`, and is skipped while
-   * the buffer is full. Default 5 ms.
+   * the buffer is full. Default 0: a batch collects the records of one turn of the event loop, and those that arrive
+   * while the previous batch is in flight.
    */
   readonly lingerMs?: number
   /** A batch of this size is sent immediately. Default 64 KiB. */
@@ -209,7 +210,7 @@ export type ProducerSettings = Required<Omit<SendingOptions, WithoutDefault>> & 
 const DEFAULTS: Omit<ProducerSettings, 'idempotent'> = {
   acks: 'all',
   compression: 'none',
-  lingerMs: 5,
+  lingerMs: 0,
   maxInFlight: 5,
   batchBytes: 65_536,
   maxBatchBytes: 900_000,

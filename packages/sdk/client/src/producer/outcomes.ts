@@ -7,16 +7,19 @@ export type DeliveryReport<K = Data, V = Data> =
   | { readonly record: ProducerRecord<K, V>; readonly sent: SentRecord; readonly error: null }
   | { readonly record: ProducerRecord<K, V>; readonly sent: null; readonly error: SendError }
 
-/** Settles the promise of a `send`. */
-export class OneOutcome implements Waiter {
-  private readonly resolve: (record: SentRecord) => void
-  private readonly reject: (error: Error) => void
-
-  constructor(resolve: (record: SentRecord) => void, reject: (error: Error) => void) {
+/** The promise of a call, with the functions that settle it. */
+class Outcome<T> {
+  protected resolve!: (result: T) => void
+  protected reject!: (error: Error) => void
+  // Unlike `Promise.withResolvers`, this form is inlined by V8.
+  readonly promise: Promise<T> = new Promise((resolve, reject) => {
     this.resolve = resolve
     this.reject = reject
-  }
+  })
+}
 
+/** Settles the promise of a `send`. */
+export class OneOutcome extends Outcome<SentRecord> implements Waiter {
   sent(_index: number, record: SentRecord): void {
     this.resolve(record)
   }
@@ -26,27 +29,33 @@ export class OneOutcome implements Waiter {
   }
 }
 
+/** Converts the outcome of a `sendAll` into what its promise settles with. Neither method may throw. */
+export interface OutcomeFormat<T> {
+  result(records: readonly SentRecord[]): T
+  error(error: SendAllError): Error
+}
+
+export const UNCONVERTED: OutcomeFormat<readonly SentRecord[]> = {
+  result: (records) => records,
+  error: (error) => error,
+}
+
 /** Settles the promise of a `sendAll` when all its records have completed. */
-export class AllOutcomes implements Waiter {
-  private readonly outcomes: (SentRecord | Error)[] = []
-  private readonly resolve: (records: readonly SentRecord[]) => void
-  private readonly reject: (error: Error) => void
+export class AllOutcomes<T> extends Outcome<T> implements Waiter {
+  private readonly outcomes: (SentRecord | Error)[]
+  private readonly format: OutcomeFormat<T>
   private readonly onFailure: ((error: Error, index: number) => void) | undefined
   private left: number
   private failures = 0
 
-  constructor(
-    count: number,
-    resolve: (records: readonly SentRecord[]) => void,
-    reject: (error: Error) => void,
-    onFailure?: (error: Error, index: number) => void,
-  ) {
-    // Set the length directly, because `Array.from` would account for 5% of the time of `sendAll`.
-    this.outcomes.length = count
+  constructor(count: number, format: OutcomeFormat<T>, onFailure?: (error: Error, index: number) => void) {
+    super()
+    // oxlint-disable-next-line unicorn/no-new-array -- the other ways to set a length are many times slower
+    this.outcomes = new Array<SentRecord | Error>(count)
     this.left = count
+    this.format = format
     this.onFailure = onFailure
-    this.resolve = resolve
-    this.reject = reject
+    if (count === 0) this.resolve(format.result([]))
   }
 
   sent(index: number, record: SentRecord): void {
@@ -63,8 +72,8 @@ export class AllOutcomes implements Waiter {
 
   private settleOne(): void {
     if (--this.left > 0) return
-    if (this.failures === 0) this.resolve(this.outcomes as SentRecord[])
-    else this.reject(new SendAllError(this.outcomes))
+    if (this.failures === 0) this.resolve(this.format.result(this.outcomes as SentRecord[]))
+    else this.reject(this.format.error(new SendAllError(this.outcomes)))
   }
 }
 

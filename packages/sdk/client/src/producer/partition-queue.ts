@@ -1,5 +1,5 @@
 import { assert, ZERO_UUID } from '@millrace/base'
-import { type PendingRecord, ProducerBatch } from './batch.ts'
+import { type BatchCapacity, contentBytes, type PendingRecord, ProducerBatch } from './batch.ts'
 import { isSameDelivery } from './delivery.ts'
 import type { PartitionSequence } from './idempotence.ts'
 
@@ -28,6 +28,8 @@ const MAX_BATCH_AGE_MS = 1_000
  */
 const SPARSE_INTERVAL_MS = 5
 const FIRST_CAPACITY_BYTES = 4_096
+/** A batch gets room for this multiple of the last batch's size, because outgrowing its buffer costs a copy. */
+const HEADROOM = 1.25
 
 /** A broker detects duplicates of the last five batches of an idempotent producer. */
 const MAX_IN_FLIGHT = 5
@@ -77,7 +79,7 @@ export class PartitionQueue {
   private sentCount = 0
   private lastAttemptAt = Number.NEGATIVE_INFINITY
   private readonly failed = new Map<ProducerBatch, unknown>()
-  private capacity = FIRST_CAPACITY_BYTES
+  private capacity: BatchCapacity = { bytes: FIRST_CAPACITY_BYTES, records: 0 }
   /** The size limit of a batch. Reduced when the broker rejects a batch as too large. */
   private limit: number
 
@@ -153,18 +155,24 @@ export class PartitionQueue {
   /** Whether a batch has reached `batchBytes`. */
   get full(): boolean {
     const { head } = this
-    return head !== null && (this.batches.length > 1 || head.size >= Math.min(this.settings.batchBytes, this.limit))
+    return head !== null && (this.batches.length > 1 || head.size >= this.fullBytes)
+  }
+
+  /** The size at which a batch is sent without waiting. */
+  get fullBytes(): number {
+    return Math.min(this.settings.batchBytes, this.limit)
   }
 
   /** The batch for the next record, which may be a new one. */
   open(record: PendingRecord, now: number): ProducerBatch {
     const last = this.batches.at(-1)
-    const size = contentBytes(record)
+    const size = contentBytes(record.record)
     if (last !== undefined && !last.sealed && last.failures === 0) {
       const isYoung = record.deadline - last.deadline <= this.settings.lingerMs + MAX_BATCH_AGE_MS
       if (isYoung && last.size + size <= this.limit && isSameDelivery(last.delivery, record.delivery)) return last
     }
-    const batch = new ProducerBatch(record, now, Math.max(this.capacity, Math.min(size + 128, this.limit)))
+    const bytes = Math.max(this.capacity.bytes, Math.min(size + 128, this.limit))
+    const batch = new ProducerBatch(record, now, { bytes, records: this.capacity.records })
     this.batches.push(batch)
     return batch
   }
@@ -203,7 +211,10 @@ export class PartitionQueue {
     this.inFlight.push(batch)
     this.sentBefore.set(batch, this.sentCount++)
     if (this.sequence?.isConfirmed === true) batch.numbers ??= this.sequence.take(batch.count)
-    this.capacity = Math.min(Math.max(batch.size, FIRST_CAPACITY_BYTES), this.settings.maxBatchBytes)
+    this.capacity = {
+      bytes: Math.min(Math.max(Math.ceil(batch.size * HEADROOM), FIRST_CAPACITY_BYTES), this.settings.maxBatchBytes),
+      records: Math.ceil(batch.count * HEADROOM),
+    }
     return batch
   }
 
@@ -362,9 +373,4 @@ export class PartitionQueue {
 /** Whether a waiting batch was never sent, so that no broker can have written it. */
 function isUnsent({ numbers, failures }: ProducerBatch): boolean {
   return numbers === null && failures === 0
-}
-
-/** The approximate size of a record. It need not be exact, because it only affects where a batch ends. */
-function contentBytes({ record: { key, value } }: PendingRecord): number {
-  return 16 + (key?.length ?? 0) + (value?.length ?? 0)
 }

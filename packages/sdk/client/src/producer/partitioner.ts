@@ -4,6 +4,7 @@ import { callback } from '../options.ts'
 import { originalRecord } from '../records/encoder.ts'
 import type { Data, ProducerRecord } from '../records/record.ts'
 import type { ClientWorld } from '../world.ts'
+import { contentBytes } from './batch.ts'
 import { KEY_HASHES, type KeyHash } from './key-hashes.ts'
 
 const { oneOf } = argument
@@ -31,9 +32,18 @@ const MAX_SCRATCH_TEXT = 256
 const SLOW_MS = 150
 const SLOW_FACTOR = 5
 
+/** The partition that a topic's keyless records go to for now. */
+export interface StickyPartition {
+  readonly topic: string
+  readonly partition: number
+  readonly chosenAt: number
+  /** The approximate size of the records that have gone there since `chosenAt`. */
+  bytes: number
+}
+
 /** What the choice of a partition for keyless records needs to know from the sender. */
 interface SenderLoad {
-  isFilling(topic: string, partition: PartitionMetadata, chosenAt: number): boolean
+  isFilling(sticky: StickyPartition, leader: number, now: number): boolean
   latencyMs(broker: number): number
 }
 
@@ -44,7 +54,7 @@ export class PartitionChooser<K, V> {
   private readonly hash: KeyHash
   private readonly load: SenderLoad
   /** The partition for records without a key, by topic. */
-  private readonly stickyPartitions = new Map<string, { readonly partition: number; readonly chosenAt: number }>()
+  private readonly stickyPartitions = new Map<string, StickyPartition>()
   /** The last partition in round-robin order, by topic. */
   private readonly last = new Map<string, number>()
   /** Holds the bytes of a string key while its hash is computed. */
@@ -65,13 +75,17 @@ export class PartitionChooser<K, V> {
   }
 
   /** Chooses a record's partition. Throws `MillraceError` if a custom partitioner throws. */
-  choose(record: ProducerRecord, topic: TopicMetadata): number {
+  choose(record: ProducerRecord, topic: TopicMetadata, now: number = this.world.now()): number {
     const { partitioner } = this
     const { key } = record
     if (typeof partitioner === 'function') return this.call(partitioner, record, topic)
     if (partitioner === 'round-robin') return this.next(topic)
     // librdkafka treats an empty key as no key, but only with this hash.
-    if (key === undefined || key === null || (key.length === 0 && partitioner === 'crc32')) return this.sticky(topic)
+    if (key === undefined || key === null || (key.length === 0 && partitioner === 'crc32')) {
+      const sticky = this.sticky(topic, now)
+      sticky.bytes += contentBytes(record)
+      return sticky.partition
+    }
     return this.hashKey(key) % topic.partitions.length
   }
 
@@ -88,14 +102,15 @@ export class PartitionChooser<K, V> {
   }
 
   /** Returns the same partition while its batch is filling, and then picks one at random. */
-  private sticky({ name, partitions }: TopicMetadata): number {
+  private sticky({ name, partitions }: TopicMetadata, now: number): StickyPartition {
     const last = this.stickyPartitions.get(name)
     const current = last && partitions[last.partition]
-    if (last && current && this.load.isFilling(name, current, last.chosenAt)) return last.partition
+    if (last && current && this.load.isFilling(last, current.leader, now)) return last
     const led = partitions.filter(({ leader }) => leader >= 0)
     const partition = (led.length > 0 ? this.pickResponsive(led) : this.pick(partitions))?.partition ?? 0
-    this.stickyPartitions.set(name, { partition, chosenAt: this.world.now() })
-    return partition
+    const next = { topic: name, partition, chosenAt: now, bytes: 0 }
+    this.stickyPartitions.set(name, next)
+    return next
   }
 
   /** Picks a partition whose leader is not slow. */

@@ -24,7 +24,14 @@ import {
   SEND_OPTIONS,
   type SendOptions,
 } from './options.ts'
-import { AllOutcomes, type DeliveryReport, OneOutcome, ReportedOutcome } from './outcomes.ts'
+import {
+  AllOutcomes,
+  type DeliveryReport,
+  OneOutcome,
+  type OutcomeFormat,
+  ReportedOutcome,
+  UNCONVERTED,
+} from './outcomes.ts'
 import type { PartitionLog } from './partition-queue.ts'
 import { PartitionChooser } from './partitioner.ts'
 import { cancellationRecord, isScheduled, Scheduling } from './scheduling.ts'
@@ -74,6 +81,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   private readonly whenClosed: () => void
   private readonly closeLimit: CloseDeadline
   private readonly monitor: HealthMonitor
+  private readonly acceptPlain: Accept<K, V> = (record, waiter, index) => this.accept(record, waiter, index)
   private closed: Promise<void> | null = null
   /** A copy of `signal.aborted`, which is too slow to read for every record. */
   private ended = false
@@ -155,6 +163,15 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
    */
   sendAll(records: readonly ProducerRecord<K, V>[], options?: SendOptions): Promise<readonly SentRecord[]> {
     return this.transactions === null ? this.sendMany(records, options) : Promise.reject(outsideOfTransaction())
+  }
+
+  /**
+   * Like `sendAll`, but converts the outcome, which saves the caller a second promise. It does not
+   * check that a transactional producer is in a transaction.
+   * @internal
+   */
+  sendAllAs<T>(records: readonly ProducerRecord<K, V>[], format: OutcomeFormat<T>): Promise<T> {
+    return this.acceptAll(records, new AllOutcomes(records.length, format), this.acceptPlain)
   }
 
   /**
@@ -322,29 +339,43 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   }
 
   private sendOne(record: ProducerRecord<K, V>, options?: SendOptions): Promise<SentRecord> {
-    if (typeof options !== 'object')
-      return new Promise((resolve, reject) => void this.accept(record, new OneOutcome(resolve, reject), 0))
-    return this.sendWith(
-      { call: 'producer.send', options },
-      (accept) => new Promise((resolve, reject) => accept(record, new OneOutcome(resolve, reject), 0)),
-    )
+    if (typeof options !== 'object') return this.acceptOne(record, this.acceptPlain)
+    return this.sendWith({ call: 'producer.send', options }, this.acceptOne.bind(this, record))
+  }
+
+  private acceptOne(record: ProducerRecord<K, V>, accept: Accept<K, V>): Promise<SentRecord> {
+    const outcome = new OneOutcome()
+    try {
+      accept(record, outcome, 0)
+      return outcome.promise
+    } catch (error) {
+      return Promise.reject(error)
+    }
   }
 
   private sendMany(records: readonly ProducerRecord<K, V>[], options?: SendOptions): Promise<readonly SentRecord[]> {
-    const start = (accept: Accept<K, V>): Promise<readonly SentRecord[]> =>
-      new Promise((resolve, reject) => {
-        check('producer.sendAll', RECORDS, records)
-        if (records.length === 0) return resolve([])
-        const outcomes = new AllOutcomes(records.length, resolve, reject, options?.onFailure)
-        this.moment = { now: this.world.now(), date: this.world.wallMs() }
-        try {
-          records.forEach((record, at) => accept(record, outcomes, at))
-        } finally {
-          this.moment = null
-        }
-      })
-    if (typeof options === 'object') return this.sendWith({ call: 'producer.sendAll', options }, start)
-    return start((record, waiter, index) => this.accept(record, waiter, index))
+    if (!Array.isArray(records)) return Promise.try(() => check('producer.sendAll', RECORDS, records) as never)
+    if (typeof options !== 'object') return this.sendAllAs(records, UNCONVERTED)
+    return this.sendWith({ call: 'producer.sendAll', options }, (accept) =>
+      this.acceptAll(records, new AllOutcomes(records.length, UNCONVERTED, options.onFailure), accept),
+    )
+  }
+
+  private acceptAll<T>(
+    records: readonly ProducerRecord<K, V>[],
+    outcomes: AllOutcomes<T>,
+    accept: Accept<K, V>,
+  ): Promise<T> {
+    const { length } = records
+    if (length > 1) this.moment = { now: this.world.now(), date: this.world.wallMs() }
+    try {
+      for (let at = 0; at < length; at++) accept(records[at] as ProducerRecord<K, V>, outcomes, at)
+      return outcomes.promise
+    } catch (error) {
+      return Promise.reject(error)
+    } finally {
+      this.moment = null
+    }
   }
 
   private async shutDown(): Promise<void> {

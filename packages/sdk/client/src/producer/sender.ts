@@ -1,7 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
 import { PROMPT_MS } from '../cluster/connection.ts'
-import type { PartitionMetadata } from '../cluster/metadata-cache.ts'
 import { type Denials, MetadataRefresher } from '../cluster/metadata-refresher.ts'
 import { MissingTopicError, TimeoutError } from '../errors.ts'
 import type { ClientTimer } from '../world.ts'
@@ -13,6 +12,7 @@ import { PartitionSequence, ProducerIdentity, type ProducerIds } from './idempot
 import { InFlightRequests } from './in-flight-requests.ts'
 import type { ProducerSettings } from './options.ts'
 import { type PartitionLog, PartitionQueue } from './partition-queue.ts'
+import type { StickyPartition } from './partitioner.ts'
 import { RequestSize } from './request-size.ts'
 import { type PartitionResponse, ProduceRequests, type SentBatch, WRITTEN, type RequestDeps } from './requests.ts'
 
@@ -109,14 +109,16 @@ export class ProducerSender {
   }
 
   /**
-   * Whether a partition that was chosen for keyless records at `chosenAt` is still filling its batch. A batch that is
-   * unsent only because its leader is busy does not count, or the slowest broker would get the most records (KIP-794).
+   * Whether the partition that was chosen for keyless records is still filling its batch. A batch that is unsent only
+   * because its leader is busy does not count, or the slowest broker would get the most records (KIP-794). A partition
+   * that was full when it was chosen gets another `batchBytes`, so that a backlog does not cost a choice per record.
    */
-  isFilling(topic: string, { partition, leader }: PartitionMetadata, chosenAt: number): boolean {
+  isFilling({ topic, partition, chosenAt, bytes }: StickyPartition, leader: number, now: number): boolean {
     const queue = this.queues.get(topic)?.[partition]
-    if (queue === undefined || !queue.hasOpenBatch || queue.full) return false
-    if (leader >= 0 && this.inFlight.to(leader).length === 0) return true
-    return this.cluster.world.now() - chosenAt <= Math.max(this.options.lingerMs, MIN_FILL_MS)
+    if (queue === undefined || !queue.hasOpenBatch) return false
+    if (bytes >= queue.fullBytes && queue.full) return false
+    if (now - chosenAt <= Math.max(this.options.lingerMs, MIN_FILL_MS)) return true
+    return leader >= 0 && this.inFlight.to(leader).length === 0
   }
 
   /** Why records are waiting for a broker, or null if none has failed or is overdue. A quota is not an outage. */
@@ -145,14 +147,11 @@ export class ProducerSender {
     if (isNew) this.hooks.flushes.begin(batch.epoch)
     this.buffered += batch.add(record.record, record.record.timestamp ?? record.date, record)
     if (record.track !== null) Object.assign(record.track, { batch, topic })
-    if (isNew && !queue.busy) this.active.add(queue)
-    if (this.isFull) this.schedule()
-    if (queue.busy) {
-      if (isNew) this.block(queue, now)
-      return
-    }
-    if (queue.full) this.schedule()
-    else if (isNew) this.wakeAt(Math.min(this.dueAt(queue), batch.deadline), now)
+    if (this.immediate === null && (this.isFull || (queue.full && !queue.busy))) this.schedule()
+    if (!isNew) return
+    if (queue.busy) return this.block(queue, now)
+    this.active.add(queue)
+    if (!queue.full) this.wakeAt(Math.min(this.dueAt(queue), batch.deadline), now)
   }
 
   /**

@@ -1,6 +1,13 @@
-import { BATCH_HEADER_BYTES, writeBatchHeader } from '@millrace/records'
+import {
+  BATCH_HEADER_BYTES,
+  varintBytes,
+  varlongBytes,
+  writeBatchHeader,
+  writeVarint,
+  writeVarlong,
+} from '@millrace/records'
 import type { Codec } from '@millrace/base'
-import { type Data, headerEntries, type ProducerHeaders } from './record.ts'
+import { type Data, isHeaderList, type ProducerHeaders } from './record.ts'
 
 export interface ProducerEpoch {
   readonly producerId: number
@@ -20,13 +27,8 @@ export interface RecordContent {
   readonly headers?: ProducerHeaders
 }
 
-const NO_HEADERS: readonly (readonly [string, Data | null])[] = []
-/**
- * The maximum framing of a record: length, attributes, timestamp delta, offset delta, key length, value length and
- * header count.
- */
-const MAX_FRAMING_BYTES = 5 + 1 + 10 + 5 + 5 + 5 + 5
-const MAX_HEADER_FRAMING_BYTES = 10
+/** Up to this length, a loop over a string's characters is faster than a call into native code. */
+const SHORT_TEXT = 24
 
 /**
  * Encodes records into a batch as soon as they are accepted. Strings are encoded directly into the buffer, and an
@@ -38,6 +40,8 @@ export class RecordBuffer {
   private baseTimestamp = 0
   private maxTimestamp = 0
   private records = 0
+  /** The headers of the record that is being appended. The list is reused, to save an allocation per record. */
+  private readonly fields: (Data | null)[] = []
 
   constructor(capacity: number) {
     this.bytes = Buffer.allocUnsafeSlow(Math.max(capacity, 2 * BATCH_HEADER_BYTES))
@@ -53,30 +57,29 @@ export class RecordBuffer {
   }
 
   append(record: RecordContent, timestamp: number): void {
-    const { key = null, value } = record
+    const { key = null, value, headers } = record
     if (this.records === 0) {
       this.baseTimestamp = timestamp
       this.maxTimestamp = timestamp
     } else if (timestamp > this.maxTimestamp) this.maxTimestamp = timestamp
-    const headers = record.headers === undefined ? NO_HEADERS : headerEntries(record.headers)
+    const { fields } = this
+    const fieldCount = headers === undefined ? 0 : listHeaders(headers, fields)
     const keyBytes = dataBytes(key)
     const valueBytes = dataBytes(value)
     const timestampDelta = timestamp - this.baseTimestamp
-    let size = 1 + varintBytes(timestampDelta) + varintBytes(this.records) + varintBytes(headers.length)
+    let size = 1 + varlongBytes(timestampDelta) + varintBytes(this.records) + varintBytes(fieldCount >> 1)
     size += lengthBytes(keyBytes) + lengthBytes(valueBytes)
-    for (const [name, data] of headers) size += lengthBytes(dataBytes(name)) + lengthBytes(dataBytes(data))
-    this.reserve(MAX_FRAMING_BYTES + headers.length * MAX_HEADER_FRAMING_BYTES + size)
-    this.varint(size)
-    this.bytes[this.at++] = 0
-    this.varint(timestampDelta)
-    this.varint(this.records)
-    this.data(key, keyBytes)
-    this.data(value, valueBytes)
-    this.varint(headers.length)
-    for (const [name, data] of headers) {
-      this.data(name, dataBytes(name))
-      this.data(data, dataBytes(data))
-    }
+    for (let i = 0; i < fieldCount; i++) size += lengthBytes(dataBytes(fields[i] ?? null))
+    const bytes = this.reserve(lengthBytes(size))
+    let at = writeVarint(bytes, this.at, size)
+    bytes[at++] = 0
+    at = writeVarlong(bytes, at, timestampDelta)
+    at = writeVarint(bytes, at, this.records)
+    at = writeData(bytes, at, key, keyBytes)
+    at = writeData(bytes, at, value, valueBytes)
+    at = writeVarint(bytes, at, fieldCount >> 1)
+    for (let i = 0; i < fieldCount; i++) at = writeData(bytes, at, fields[i] ?? null, dataBytes(fields[i] ?? null))
+    this.at = at
     this.records++
   }
 
@@ -111,43 +114,48 @@ export class RecordBuffer {
     }
   }
 
-  private reserve(bytes: number): void {
-    if (this.at + bytes <= this.bytes.length) return
+  /** Returns the buffer, after making room for this many more bytes. */
+  private reserve(bytes: number): Buffer {
+    if (this.at + bytes <= this.bytes.length) return this.bytes
     const larger = Buffer.allocUnsafeSlow(Math.max(this.bytes.length * 2, this.at + bytes))
     this.bytes.copy(larger, 0, 0, this.at)
-    this.bytes = larger
+    return (this.bytes = larger)
   }
+}
 
-  /** Zig-zag encoding; exact for integers within ±2^52. */
-  private varint(value: number): void {
-    const { bytes } = this
-    let zigzag = value < 0 ? -value * 2 - 1 : value * 2
-    for (; zigzag > 0x7fffffff; zigzag = Math.floor(zigzag / 128)) bytes[this.at++] = (zigzag % 128) | 0x80
-    for (; zigzag >= 0x80; zigzag >>>= 7) bytes[this.at++] = (zigzag & 0x7f) | 0x80
-    bytes[this.at++] = zigzag
-  }
+/** Stores the names and values of the headers in `fields`, alternating, and returns how many of them there are. */
+function listHeaders(headers: ProducerHeaders, fields: (Data | null)[]): number {
+  let count = 0
+  if (isHeaderList(headers))
+    for (const { key, value } of headers) {
+      fields[count++] = key
+      fields[count++] = value
+    }
+  else
+    for (const name in headers) {
+      if (!Object.hasOwn(headers, name)) continue
+      fields[count++] = name
+      fields[count++] = headers[name] as Data | null
+    }
+  return count
+}
 
-  private data(data: Data | null, length: number): void {
-    this.varint(length)
-    if (data === null) return
-    if (typeof data !== 'string') this.bytes.set(data, this.at)
-    else if (length !== data.length || length > 24) this.bytes.write(data, this.at, length, 'utf8')
-    else this.shortText(data)
-    this.at += length
-  }
-
-  /** Writes a short ASCII string. For a few characters, this loop is faster than `Buffer.write`. */
-  private shortText(text: string): void {
-    const { bytes, at } = this
-    for (let i = 0; i < text.length; i++) bytes[at + i] = text.charCodeAt(i)
-  }
+/** Writes a length and its data, and returns the position after them. */
+// oxlint-disable-next-line max-params -- an options object would be allocated for every field of every record
+function writeData(bytes: Buffer, from: number, data: Data | null, length: number): number {
+  const at = writeVarint(bytes, from, length)
+  if (data === null) return at
+  if (typeof data !== 'string') bytes.set(data, at)
+  else if (length !== data.length || length > SHORT_TEXT) bytes.write(data, at, length, 'utf8')
+  else for (let i = 0; i < length; i++) bytes[at + i] = data.charCodeAt(i)
+  return at + length
 }
 
 function dataBytes(data: Data | null): number {
   if (data === null) return -1
   if (typeof data !== 'string') return data.length
   const { length } = data
-  if (length <= 24) {
+  if (length <= SHORT_TEXT) {
     let at = 0
     while (at < length && data.charCodeAt(at) < 0x80) at++
     if (at === length) return length
@@ -158,11 +166,4 @@ function dataBytes(data: Data | null): number {
 /** The size of a length field and its data; a length of -1 means null. */
 function lengthBytes(length: number): number {
   return length < 0 ? 1 : varintBytes(length) + length
-}
-
-function varintBytes(value: number): number {
-  let zigzag = value < 0 ? -value * 2 - 1 : value * 2
-  let bytes = 1
-  for (; zigzag >= 0x80; zigzag = Math.floor(zigzag / 128)) bytes++
-  return bytes
 }

@@ -1,7 +1,7 @@
 import { argument, ErrorCode } from '@millrace/base'
 import { KafkaError } from '../errors.ts'
 import { check, topicName } from '../options.ts'
-import { isData, type ProducerHeaders, type ProducerRecord, type RecordHeader } from './record.ts'
+import { type Data, isData, isHeaderList, type ProducerHeaders, type ProducerRecord } from './record.ts'
 
 const { listOf, objectOf, optional, orNull, text, recordOf } = argument
 
@@ -28,12 +28,21 @@ function isRecordOfAnyType(record: ProducerRecord<unknown, unknown>): boolean {
 }
 
 function areHeaders(headers: ProducerHeaders): boolean {
-  if (Array.isArray(headers))
-    return (headers as readonly RecordHeader[]).every(
-      (header) => typeof header?.key === 'string' && (header.value === null || isData(header.value)),
-    )
+  return isHeaderList(headers) ? headers.every(isHeader) : isHeaderObject(headers)
+}
+
+function isHeader(header: { readonly key: string; readonly value: Data | null } | undefined): boolean {
+  return typeof header?.key === 'string' && (header.value === null || isData(header.value))
+}
+
+/** Whether these are valid headers in the form of an object. */
+export function isHeaderObject(headers: unknown): headers is Readonly<Record<string, Data | null>> {
   if (typeof headers !== 'object' || headers === null || Symbol.iterator in headers) return false
-  for (const value of Object.values(headers)) if (value !== null && !isData(value)) return false
+  // Unlike `Object.values`, this loop allocates nothing.
+  for (const name in headers) {
+    const value = (headers as Record<string, unknown>)[name]
+    if (value !== null && !isData(value) && Object.hasOwn(headers, name)) return false
+  }
   return true
 }
 

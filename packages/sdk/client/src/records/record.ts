@@ -81,10 +81,14 @@ export function isData(value: unknown): value is Data {
   return typeof value === 'string' || value instanceof Uint8Array
 }
 
+export function isHeaderList(headers: ProducerHeaders): headers is Extract<ProducerHeaders, readonly unknown[]> {
+  return Array.isArray(headers)
+}
+
 const NO_ENTRIES = [] as const
 
 /** Converts both forms of headers into a list. */
 export function headerEntries(headers: ProducerHeaders): readonly (readonly [string, Data | null])[] {
-  if (!Array.isArray(headers)) return Object.entries(headers)
-  return headers.length === 0 ? NO_ENTRIES : (headers as readonly RecordHeader[]).map(({ key, value }) => [key, value])
+  if (!isHeaderList(headers)) return Object.entries(headers)
+  return headers.length === 0 ? NO_ENTRIES : headers.map(({ key, value }) => [key, value])
 }

@@ -185,3 +185,19 @@ describe('a signal', () => {
     await expect(sent).rejects.toThrow('producer.send: signal must be an AbortSignal, not "now"')
   })
 })
+
+it('sendAll fails the holes of a sparse array, and sends the other records', async () => {
+  await using cluster = await FakeCluster.with('t')
+  const records = Object.assign([], { 1: { topic: 't', value: 'x' } })
+  await expect(cluster.client().producer().sendAll(records)).rejects.toMatchObject({
+    outcomes: [{ name: 'TypeError' }, { offset: 0 }],
+  })
+})
+
+it('by default, the sends of one turn share a request, which waits for no timer', async () => {
+  await using cluster = await FakeCluster.with('t')
+  // With a clock that stands still, a batch that lingers would never become due.
+  const producer = cluster.client({}, { now: () => 0 }).producer()
+  await Promise.all(['a', 'b', 'c'].map((value) => producer.send({ topic: 't', value })))
+  expect(cluster.count(ProduceApi)).toBe(1)
+})

@@ -138,6 +138,15 @@ describe('records without a key', () => {
     expect(shareOfSlowBroker(300, [1, 2, 3])).toBeCloseTo(1 / 3, 1)
   })
 
+  it('go to one partition for batchBytes at a time, even if all partitions have full batches', async () => {
+    await using cluster = await FakeCluster.with('t', 3)
+    const producer = cluster.client({}, { now: () => 0 }).producer({ batchBytes: 10_000 })
+    const sent = await producer.sendAll(Array.from({ length: 3_000 }, () => ({ topic: 't', value: 'x'.repeat(100) })))
+    const changes = sent.filter(({ partition }, at) => at > 0 && partition !== sent[at - 1]?.partition).length
+    expect(changes).toBeGreaterThan(2)
+    expect(changes).toBeLessThan(40)
+  })
+
   it('do not pile up behind a request that gets no response', async () => {
     await using cluster = await FakeCluster.with('t', 3, 3)
     let nowMs = 0

@@ -37,7 +37,8 @@ describe('a record fails after deliveryTimeoutMs', () => {
     ['room in the buffer', 100],
   ])('while it waits for %s', async (_, bufferBytes) => {
     await using cluster = await FakeCluster.with(TOPIC)
-    const producer = cluster.client().producer({ ...limited, bufferBytes })
+    // Without `lingerMs`, a sparse record would be sent at once instead of waiting.
+    const producer = cluster.client().producer({ ...limited, bufferBytes, lingerMs: 5 })
     await producer.send({ topic: TOPIC, value: 'known' })
     cluster.script(ProduceApi, () => 'silence', ALWAYS)
     const first = producer.send({ topic: TOPIC, value: 'first' }).catch(() => undefined)
