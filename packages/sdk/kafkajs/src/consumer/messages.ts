@@ -1,9 +1,9 @@
 import type { ConsumedRecord, PartitionBatch, RecordHeader, SkippedOffsets } from '@millrace/client'
+import { integerFormatter } from '../integer-formatter.ts'
 import type { IHeaders } from '../types.ts'
 import type { IBatchProcessEvent } from './events.ts'
 import type { Batch, KafkaMessage } from './types.ts'
 
-const THREE_DIGITS = Array.from({ length: 1_000 }, (_, value) => String(value).padStart(3, '0'))
 const formatOffset = integerFormatter()
 const formatTimestamp = integerFormatter()
 
@@ -19,23 +19,6 @@ export function toMessage({ offset, timestamp, key, value, headers }: ConsumedRe
     isControlRecord: false,
   }
   return message
-}
-
-/**
- * Returns a function that converts integers to strings. It is faster than `String` when successive values are close
- * together, as offsets are. `String` adds work for the garbage collector, because V8 caches its results.
- */
-function integerFormatter(): (value: number) => string {
-  let base = 1_000
-  let prefix = '1'
-  return (value) => {
-    if (value < base || value >= base + 1_000) {
-      if (value < 1_000 || value > Number.MAX_SAFE_INTEGER) return String(value)
-      base = value - (value % 1_000)
-      prefix = String(base / 1_000)
-    }
-    return prefix + THREE_DIGITS[value - base]
-  }
 }
 
 function toHeaders(list: readonly RecordHeader[]): IHeaders {

@@ -1,6 +1,8 @@
 // Translates the arguments and the result of a send.
 import type { Data, Producer, ProducerHeaders, ProducerRecord, SendOptions, SentRecord } from '@millrace/client'
+import { isHeaderObject } from '@millrace/client/internal'
 import { KafkaJSNonRetriableError, KafkaJSNotImplemented } from '../errors.ts'
+import { integerFormatter } from '../integer-formatter.ts'
 import { numberOption } from '../retry.ts'
 import type { IHeaders, Message } from '../types.ts'
 import type { RecordMetadata, SendSettings, TopicMessages } from './types.ts'
@@ -8,6 +10,7 @@ import type { RecordMetadata, SendSettings, TopicMessages } from './types.ts'
 const ACKS: Readonly<Record<number, SendOptions['acks']>> = { [-1]: 'all', 0: 0, 1: 1 }
 const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 const TIMEOUT_MS = 30_000
+const formatOffset = integerFormatter()
 /**
  * The value that means "no timestamp". `send` accepts it, because consumed messages can carry it and applications
  * forward them unchanged.
@@ -27,7 +30,8 @@ export function checkMessages({ topic, messages }: TopicMessages): void {
 
 /** Converts the settings of a send. Returns undefined for the defaults, which selects the native client's fast path. */
 export function toSendOptions(settings: SendSettings, isIdempotent: boolean): SendOptions | undefined {
-  const acks = ACKS[settings.acks ?? -1]
+  // A negative number is a slow key, so the usual value is not looked up.
+  const acks = (settings.acks ?? -1) === -1 ? 'all' : ACKS[settings.acks as number]
   if (isIdempotent && acks !== 'all') throw new KafkaJSNonRetriableError('An idempotent producer needs acks: -1')
   if (acks === undefined) throw new KafkaJSNonRetriableError(`The option acks must be -1, 0 or 1, not ${settings.acks}`)
   const compression = CODECS[settings.compression || 0]
@@ -45,15 +49,16 @@ export function toSendOptions(settings: SendSettings, isIdempotent: boolean): Se
  * Converts a KafkaJS message to a native record, and throws `TypeError` if it is invalid. Validating here makes the
  * whole `send` call fail. The native client would reject only the invalid message and send the rest.
  */
-export function toRecord(message: Message, topic: string, partition: number | string, nowMs: number): ProducerRecord {
+export function toRecord(message: Message, topic: string, partition: number | string): ProducerRecord {
   const given = message.timestamp ? Math.trunc(Number(message.timestamp)) : NO_TIMESTAMP
-  const timestamp = given === NO_TIMESTAMP ? nowMs : given
-  if (!(timestamp >= 0))
+  if (!(given >= 0 || given === NO_TIMESTAMP))
     throw new TypeError(`The timestamp of a message must be in milliseconds, not ${message.timestamp}`)
   const key = toData('key', message.key)
   const value = toData('value', message.value)
-  if (!message.headers) return { topic, partition: Number(partition), key, value, timestamp }
-  return { topic, partition: Number(partition), key, value, timestamp, headers: toHeaders(message.headers) }
+  const timestamp = given === NO_TIMESTAMP ? undefined : given
+  const headers = message.headers ? toHeaders(message.headers) : undefined
+  // All records have the same properties, which keeps the native client's code specialized for one shape.
+  return { topic, partition: Number(partition), key, value, timestamp, headers } as ProducerRecord
 }
 
 function toData(part: string, data: unknown = null): Data | null {
@@ -62,34 +67,33 @@ function toData(part: string, data: unknown = null): Data | null {
 }
 
 function toHeaders(headers: IHeaders): ProducerHeaders {
-  const list: { key: string; value: Data | null }[] = []
-  for (const key of Object.keys(headers)) {
-    const values = headers[key]
-    for (const value of Array.isArray(values) ? values : [values])
-      list.push({ key, value: toData(`header ${key}`, value) })
-  }
-  return list
+  // Most headers have one value for each name, which the native client accepts as it is.
+  if (isHeaderObject(headers)) return headers
+  return Object.entries(headers).flatMap(([key, values]) =>
+    (Array.isArray(values) ? values : [values]).map((value) => ({ key, value: toData(`header ${key}`, value) })),
+  )
 }
 
 /** Builds the result of a send: one entry per partition, ordered by topic and partition. */
 export function toRecordMetadata(producer: Producer, sent: readonly SentRecord[]): RecordMetadata[] {
-  const describe = ({ topic, partition, offset, timestamp }: SentRecord): RecordMetadata => {
-    const log = producer.partitionLog(topic, partition)
-    return {
-      topicName: topic,
-      partition,
-      errorCode: 0,
-      baseOffset: `${offset}`,
-      logAppendTime: log?.usesAppendTime === true ? `${timestamp}` : '-1',
-      logStartOffset: `${log?.startOffset ?? -1}`,
-    }
-  }
-  if (sent.length === 1) return sent.map(describe)
+  if (sent.length === 1) return [describe(producer, sent[0] as SentRecord)]
   const topics = new Map<string, Record<number, RecordMetadata>>()
   for (const record of sent) {
     let partitions = topics.get(record.topic)
     if (partitions === undefined) topics.set(record.topic, (partitions = {}))
-    partitions[record.partition] ??= describe(record)
+    partitions[record.partition] ??= describe(producer, record)
   }
   return [...topics.values()].flatMap((partitions) => Object.values(partitions))
+}
+
+function describe(producer: Producer, { topic, partition, offset, timestamp }: SentRecord): RecordMetadata {
+  const log = producer.partitionLog(topic, partition)
+  return {
+    topicName: topic,
+    partition,
+    errorCode: 0,
+    baseOffset: formatOffset(offset),
+    logAppendTime: log?.usesAppendTime === true ? `${timestamp}` : '-1',
+    logStartOffset: `${log?.startOffset ?? -1}`,
+  }
 }

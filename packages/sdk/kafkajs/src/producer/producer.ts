@@ -10,10 +10,10 @@ import { KafkaJSError, KafkaJSNonRetriableError } from '../errors.ts'
 import { commonEvents } from '../events.ts'
 import { numberOption } from '../retry.ts'
 import { type KafkaContext, Session } from '../session.ts'
-import { checkMessages, toRecordMetadata, toSendOptions } from './messages.ts'
+import { checkMessages, toSendOptions } from './messages.ts'
 import { producerOptions } from './options.ts'
 import { Partitioners } from './partitioners.ts'
-import { Router, type RouterOptions } from './router.ts'
+import { Router, type RouterOptions, type Send } from './router.ts'
 import { TransactionHandle } from './transaction.ts'
 import type {
   Producer,
@@ -24,6 +24,7 @@ import type {
   TopicMessages,
   Transaction,
 } from './types.ts'
+import { Writer } from './writer.ts'
 
 /**
  * How long `disconnect` waits for pending sends before failing them. A limit is needed because sends can be configured
@@ -56,9 +57,9 @@ export function createProducer(context: KafkaContext, config: ProducerConfig = {
 interface Connected {
   readonly router: Router
   readonly options: ProducerOptions
-  readonly producer: NativeProducer
-  /** Takes the sends with `acks` 0 or 1 if `producer` is idempotent. It is created for the first such send. */
-  plain?: NativeProducer
+  readonly main: Writer
+  /** Takes the sends with `acks` 0 or 1 if `main` is idempotent. It is created for the first such send. */
+  plain?: Writer
   /** The topics whose latest send went to `plain`. */
   readonly plainTopics: Set<string>
   /**
@@ -71,8 +72,7 @@ interface Connected {
 
 interface OpenTransaction {
   readonly handle: TransactionHandle
-  readonly producer: NativeProducer
-  readonly writer: Pick<NativeProducer, 'sendAll'>
+  readonly writer: Writer
 }
 
 class ProducerAdapter {
@@ -116,8 +116,11 @@ class ProducerAdapter {
   health(): Health {
     if (this.disconnecting !== null || !this.session.isConnected)
       return { ready: false, live: true, reason: 'producer: not connected' }
-    const { producer, plain, transactional } = this.connected()
-    return [transactional?.health(), plain?.health()].find((health) => health?.ready === false) ?? producer.health()
+    const { main, plain, transactional } = this.connected()
+    return (
+      [transactional?.health(), plain?.producer.health()].find((health) => health?.ready === false) ??
+      main.producer.health()
+    )
   }
 
   sender(transaction?: OpenTransaction): Sender {
@@ -147,7 +150,7 @@ class ProducerAdapter {
     const translate = (error: Error): never => {
       throw Object.assign(session.failure(error), 'maybeCommitted' in error && { maybeCommitted: true })
     }
-    const writer = await handle.opened.catch((error: Error) => {
+    const opened = await handle.opened.catch((error: Error) => {
       if (this.current !== connected) throw disconnectingError()
       return translate(error)
     })
@@ -158,7 +161,7 @@ class ProducerAdapter {
       throw disconnectingError()
     }
     return {
-      ...this.sender({ handle, producer, writer }),
+      ...this.sender({ handle, writer: new Writer(session, producer, opened) }),
       sendOffsets: async (offsets) => handle.addOffsets(offsets),
       commit: () => handle.commit().catch(translate),
       abort: () => handle.abort().catch(translate),
@@ -166,43 +169,34 @@ class ProducerAdapter {
     }
   }
 
-  private async send(
+  private send(
     batch: readonly TopicMessages[],
     settings: SendSettings,
     transaction?: OpenTransaction,
   ): Promise<RecordMetadata[]> {
-    transaction?.handle.checkActive()
-    for (const entry of batch) checkMessages(entry)
-    const options = toSendOptions(settings, this.requiresIdempotence || transaction !== undefined)
-    const { router } = this.connected()
-    const producer = transaction?.producer ?? this.producerFor(options?.acks ?? 'all')
-    const writer = transaction?.writer ?? producer
-    const before = transaction === undefined ? this.switchTo(producer, batch) : undefined
+    // This is not an async function, because a second promise would add a quarter to the cost of a small send.
     try {
-      const sending = router.route(batch, (records) => writer.sendAll(records, options), before)
+      transaction?.handle.checkActive()
+      for (const entry of batch) checkMessages(entry)
+      const options = toSendOptions(settings, this.requiresIdempotence || transaction !== undefined)
+      const connected = this.connected()
+      const writer = transaction?.writer ?? this.writerFor(connected, options?.acks ?? 'all')
+      const before = transaction === undefined ? switchTo(connected, writer, batch) : undefined
+      const sending = connected.router.route({ batch, writer, options, before })
       transaction?.handle.track(sending)
-      const sent = await sending
-      return options?.acks === 0 ? [] : toRecordMetadata(producer, sent)
+      return sending
     } catch (error) {
-      throw this.session.failure(error)
+      return Promise.reject(error)
     }
   }
 
-  private producerFor(acks: 'all' | 1 | 0): NativeProducer {
-    const connected = this.connected()
-    if (acks === 'all' || this.options.idempotent === false) return connected.producer
-    return (connected.plain ??= this.session.client.producer({ ...connected.options, idempotent: false }))
-  }
-
-  /** If a topic changes between the two producers, returns a function that waits for the other, to keep the order. */
-  private switchTo(next: NativeProducer, batch: readonly TopicMessages[]): (() => Promise<void>) | undefined {
-    const { producer, plain, plainTopics } = this.connected()
-    if (plain === undefined) return undefined
-    const isPlain = next === plain
-    if (batch.every(({ topic }) => plainTopics.has(topic) === isPlain)) return undefined
-    for (const { topic } of batch) plainTopics[isPlain ? 'add' : 'delete'](topic)
-    // The earlier sends report their own errors.
-    return () => (isPlain ? producer : plain).flush().catch(() => undefined)
+  private writerFor(connected: Connected, acks: 'all' | 1 | 0): Writer {
+    if (acks === 'all' || this.options.idempotent === false) return connected.main
+    const { session } = this
+    return (connected.plain ??= new Writer(
+      session,
+      session.client.producer({ ...connected.options, idempotent: false }),
+    ))
   }
 
   private connected(): Connected {
@@ -224,7 +218,7 @@ class ProducerAdapter {
       return this.options.retryDelay(attempt)
     }
     const options = { ...this.options, retryDelay }
-    return { router, options, producer: client.producer(options), plainTopics: new Set() }
+    return { router, options, main: new Writer(this.session, client.producer(options)), plainTopics: new Set() }
   }
 
   private async close(): Promise<void> {
@@ -237,6 +231,20 @@ class ProducerAdapter {
     await session.disconnect()
     deadline.cancel()
   }
+}
+
+/** If a topic changes between the two producers, returns a function that waits for the other, to keep the order. */
+function switchTo(
+  { main, plain, plainTopics }: Connected,
+  next: Writer,
+  batch: readonly TopicMessages[],
+): Send['before'] {
+  if (plain === undefined) return undefined
+  const isPlain = next === plain
+  if (batch.every(({ topic }) => plainTopics.has(topic) === isPlain)) return undefined
+  for (const { topic } of batch) plainTopics[isPlain ? 'add' : 'delete'](topic)
+  // The earlier sends report their own errors.
+  return () => (isPlain ? main : plain).producer.flush().catch(() => undefined)
 }
 
 function disconnectingError(): Error {

@@ -3,6 +3,7 @@ import {
   type Client,
   type FailedAttempt,
   type ProducerRecord,
+  type SendOptions,
   TimeoutError,
   type TopicMetadata,
 } from '@millrace/client'
@@ -12,7 +13,8 @@ import { type KafkaJSError, KafkaJSNonRetriableError } from '../errors.ts'
 import { toPartitionMetadata } from '../metadata.ts'
 import type { PartitionMetadata } from '../types.ts'
 import { toRecord } from './messages.ts'
-import type { ICustomPartitioner, TopicMessages } from './types.ts'
+import type { ICustomPartitioner, RecordMetadata, TopicMessages } from './types.ts'
+import type { Writer } from './writer.ts'
 
 export interface RouterOptions {
   readonly world: ClientWorld
@@ -22,7 +24,14 @@ export interface RouterOptions {
   readonly mayRetry: (attempt: FailedAttempt) => boolean
 }
 
-type Write<T> = (records: readonly ProducerRecord[]) => Promise<T>
+/** One call of `send` or `sendBatch`. */
+export interface Send {
+  readonly batch: readonly TopicMessages[]
+  readonly writer: Writer
+  readonly options: SendOptions | undefined
+  /** Runs after earlier sends to the topics were passed on, and delays this one. */
+  readonly before: (() => Promise<void>) | undefined
+}
 
 /**
  * Runs the application's partitioner. If a send has to wait for topic metadata, later sends to the same topics queue
@@ -45,14 +54,16 @@ export class Router {
   }
 
   /**
-   * Chooses a partition for each message, and passes the resulting records to `write`. If any message fails in this
-   * step, none is passed on. `before` runs after earlier sends to the topics were passed on, and delays this one.
+   * Chooses a partition for each message, and passes the resulting records to the writer. If any message fails in this
+   * step, none is passed on. Never throws: it rejects with the error that the application is to see.
    */
-  route<T>(batch: readonly TopicMessages[], write: Write<T>, before?: () => Promise<void>): Promise<T> {
-    const topics = batch.map(({ topic }) => this.freshMetadata(topic))
-    return topics.includes(null) || before !== undefined
-      ? this.routeLater(batch.map(snapshot), write, before)
-      : write(this.toRecords(batch, topics as TopicMetadata[]))
+  route(send: Send): Promise<RecordMetadata[]> {
+    if (send.before !== undefined || !this.hasFreshMetadata(send.batch)) return this.routeLater(send)
+    try {
+      return send.writer.write(this.toRecords(send.batch), send.options)
+    } catch (error) {
+      return Promise.reject(send.writer.error(error))
+    }
   }
 
   /** Resolves when all sends that are waiting for metadata have been routed or have failed. */
@@ -69,18 +80,17 @@ export class Router {
       this.lookUp(topic).catch(() => undefined)
   }
 
-  private freshMetadata(topic: string): TopicMetadata | null {
-    const cached = this.waiting.has(topic) ? null : this.client.cachedMetadata(topic)
-    return cached !== null && this.options.world.now() - cached.fetchedAt < this.options.metadataMaxAgeMs
-      ? cached
-      : null
+  private hasFreshMetadata(batch: readonly TopicMessages[]): boolean {
+    const { world, metadataMaxAgeMs } = this.options
+    for (const { topic } of batch) {
+      const cached = this.waiting.size > 0 && this.waiting.has(topic) ? null : this.client.cachedMetadata(topic)
+      if (cached === null || world.now() - cached.fetchedAt >= metadataMaxAgeMs) return false
+    }
+    return true
   }
 
-  private async routeLater<T>(
-    batch: readonly TopicMessages[],
-    write: Write<T>,
-    before?: () => Promise<void>,
-  ): Promise<T> {
+  private async routeLater({ batch: given, writer, options, before }: Send): Promise<RecordMetadata[]> {
+    const batch = given.map(snapshot)
     const earlier = batch.flatMap(({ topic }) => this.waiting.get(topic) ?? [])
     const lookups = Promise.all(batch.map(({ topic }) => this.waitForMetadata(topic)))
     const turn = Promise.withResolvers<void>()
@@ -89,7 +99,9 @@ export class Router {
       await Promise.allSettled([lookups, ...earlier])
       if (before !== undefined) await before()
       // The write is not awaited, so that the next send does not wait for this acknowledgement.
-      return write(this.toRecords(batch, await lookups))
+      return writer.write(this.toRecords(batch, await lookups), options)
+    } catch (error) {
+      throw writer.error(error)
     } finally {
       for (const { topic } of batch) if (this.waiting.get(topic) === turn.promise) this.waiting.delete(topic)
       turn.resolve()
@@ -124,18 +136,22 @@ export class Router {
     )
   }
 
-  private toRecords(batch: readonly TopicMessages[], topics: readonly TopicMetadata[]): ProducerRecord[] {
+  /** `topics` has the metadata for each entry of the batch. Without it, all the metadata must be cached. */
+  private toRecords(batch: readonly TopicMessages[], topics?: readonly TopicMetadata[]): ProducerRecord[] {
     const { partitioner } = this.options
-    const records: ProducerRecord[] = []
-    const nowMs = this.options.world.wallMs()
-    batch.forEach(({ topic, messages }, at) => {
-      const metadata = topics[at] as TopicMetadata
+    // Plain loops and an array of the right size, because closures and growing arrays double the cost of a small send.
+    // oxlint-disable-next-line unicorn/no-new-array
+    const records = new Array<ProducerRecord>(batch[0]?.messages.length ?? 0)
+    let count = 0
+    for (let at = 0; at < batch.length; at++) {
+      const { topic, messages } = batch[at] as TopicMessages
+      const metadata = topics?.[at] ?? (this.client.cachedMetadata(topic) as TopicMetadata)
       let partitionMetadata = this.partitions.get(metadata)
       if (partitionMetadata === undefined)
         this.partitions.set(metadata, (partitionMetadata = toPartitionMetadata(metadata)))
       for (const message of messages)
-        records.push(toRecord(message, topic, partitioner({ topic, partitionMetadata, message }), nowMs))
-    })
+        records[count++] = toRecord(message, topic, partitioner({ topic, partitionMetadata, message }))
+    }
     return records
   }
 }
