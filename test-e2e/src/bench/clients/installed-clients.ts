@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { npmInstall } from '../../harness/npm-install.ts'
@@ -39,7 +39,7 @@ export const CLIENTS: Readonly<Record<string, Source>> = {
     replaces: 'kafkajs',
   },
   kafkajs: { title: 'kafkajs', package: 'kafkajs', version: '2.2.4' },
-  platformatic: { title: '@platformatic/kafka', package: '@platformatic/kafka', version: '2.15.0' },
+  platformatic: { title: '@platformatic/kafka', package: '@platformatic/kafka', version: '2.20.0' },
   kafkats: { title: '@kafkats/client', package: '@kafkats/client', version: '0.12.0' },
   confluent: {
     title: 'Confluent',
@@ -69,7 +69,8 @@ export async function install(name: string): Promise<InstalledClient> {
     writeFileSync(join(directory, 'package.json'), '{ "private": true, "type": "module" }\n')
     const spec = `${installedAs}@${isOwn ? `file:${await findTarball(source.package)}` : source.version}`
     process.stderr.write(`Installing ${spec}\n`)
-    await npmInstall(['--prefix', directory, ...(source.native ? [] : ['--ignore-scripts']), spec], { cwd: directory })
+    const args = ['--prefix', directory, ...(source.native ? [] : ['--ignore-scripts']), spec]
+    await npmInstall(args, { cwd: directory, env: { ...compilerSettings(), ...process.env } })
     // Write this file last, because it marks the installation as complete.
     writeFileSync(module, 'export const load = (name) => import(name)\n')
   }
@@ -82,6 +83,16 @@ export async function install(name: string): Promise<InstalledClient> {
     version,
     module: pathToFileURL(module).href,
   }
+}
+
+/**
+ * Lets a native client compile without further downloads if its prebuilt library is unavailable: with the headers of
+ * this Node.js, and with the system's OpenSSL and zlib.
+ */
+function compilerSettings(): NodeJS.ProcessEnv {
+  const prefix = dirname(dirname(process.execPath))
+  const hasHeaders = existsSync(join(prefix, 'include/node/node.h'))
+  return { CKJS_LINKING: 'dynamic', ...(hasHeaders && { npm_config_nodedir: prefix }) }
 }
 
 let packing: Promise<{ readonly stdout: string }> | undefined

@@ -1,5 +1,6 @@
 import type { EventEmitter } from 'node:events'
-import { measure } from './measure.ts'
+import { type BenchRecord, HEADER } from '../payload.ts'
+import { measure, type OnRecord } from './measure.ts'
 
 interface Report {
   /** The value that was passed to `produce` with the record. */
@@ -9,13 +10,22 @@ interface Report {
 interface Producer extends EventEmitter {
   connect(): void
   setPollInBackground(set: boolean): void
-  produce(topic: string, partition: null, value: Buffer, key: null, timestamp: number, opaque: Report['opaque']): void
+  // oxlint-disable-next-line max-params -- the library's signature
+  produce(
+    topic: string,
+    partition: null,
+    value: Buffer,
+    key: Buffer | null,
+    timestamp: number,
+    opaque: Report['opaque'],
+    headers?: readonly object[],
+  ): void
 }
 
 interface Consumer extends EventEmitter {
   connect(): void
   subscribe(topics: readonly string[]): void
-  consume(count: number, done: (error: Error | null, messages?: readonly { readonly value: Buffer }[]) => void): void
+  consume(count: number, done: (error: Error | null, messages?: readonly Parameters<OnRecord>[0][]) => void): void
 }
 
 /**
@@ -39,12 +49,12 @@ measure(async (load, { bootstrap }) => {
     })
     return client
   }
-  const readAll = (consumer: Consumer, onRecord: (bytes: number) => void): Promise<never> =>
+  const readAll = (consumer: Consumer, onRecord: OnRecord): Promise<never> =>
     new Promise((_, reject) => {
       const more = (): void =>
         consumer.consume(READ_AT_ONCE, (error, messages = []) => {
           if (error !== null) return reject(error)
-          for (const { value } of messages) onRecord(value.length)
+          for (const message of messages) onRecord(message)
           more()
         })
       more()
@@ -57,20 +67,25 @@ measure(async (load, { bootstrap }) => {
       const producer = await connected(new Producer({ ...servers, ...options }))
       producer.on('delivery-report', (error: Error | null, { opaque }: Report) => opaque.acknowledged(error))
       producer.setPollInBackground(true)
-      const sendMany = (values: readonly Buffer[]): Promise<void> =>
+      const sendMany = (records: readonly BenchRecord[]): Promise<void> =>
         new Promise((resolve, reject) => {
-          let left = values.length
+          let left = records.length
           const acknowledged = (error: Error | null): void => {
             if (error !== null) reject(error)
             else if (--left === 0) resolve()
           }
-          for (const value of values) producer.produce(topic, null, value, null, Date.now(), { acknowledged })
+          for (const { key, value, header } of records) {
+            const headers = header === null ? undefined : [{ [HEADER]: header }]
+            producer.produce(topic, null, value, key, Date.now(), { acknowledged }, headers)
+          }
         })
-      return { send: (value) => sendMany([value]), sendMany }
+      return { send: (record) => sendMany([record]), sendMany }
     },
     readInGroup: async (topic, group, onRecord) => {
+      // By default, the client stops fetching for a second whenever its queue is full.
+      const fetching = { 'fetch.queue.backoff.ms': 10 }
       const startsAt = { 'auto.offset.reset': 'earliest' }
-      const consumer = await connected(new KafkaConsumer({ ...servers, 'group.id': group }, startsAt))
+      const consumer = await connected(new KafkaConsumer({ ...servers, 'group.id': group, ...fetching }, startsAt))
       consumer.subscribe([topic])
       await readAll(consumer, onRecord)
     },

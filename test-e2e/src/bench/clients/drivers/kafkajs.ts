@@ -1,5 +1,10 @@
 import type kafkajs from 'kafkajs'
+import { type BenchRecord, HEADER } from '../payload.ts'
 import { measure } from './measure.ts'
+
+function toMessage({ key, value, header }: BenchRecord): kafkajs.Message {
+  return header === null ? { value } : { key, value, headers: { [HEADER]: header } }
+}
 
 measure(async (load, { bootstrap }) => {
   const { Kafka, logLevel, Partitioners } = ((await load('kafkajs')) as { default: typeof kafkajs }).default
@@ -13,8 +18,8 @@ measure(async (load, { bootstrap }) => {
       })
       await producer.connect()
       return {
-        send: (value) => producer.send({ topic, acks: -1, messages: [{ value }] }),
-        sendMany: (values) => producer.send({ topic, acks: -1, messages: values.map((value) => ({ value })) }),
+        send: (record) => producer.send({ topic, acks: -1, messages: [toMessage(record)] }),
+        sendMany: (records) => producer.send({ topic, acks: -1, messages: records.map(toMessage) }),
       }
     },
     readInGroup: async (topic, groupId, onRecord) => {
@@ -23,7 +28,7 @@ measure(async (load, { bootstrap }) => {
       await consumer.subscribe({ topic, fromBeginning: true })
       await consumer.run({
         eachBatch: async ({ batch }) => {
-          for (const { value } of batch.messages) onRecord(value?.length ?? 0)
+          for (const message of batch.messages) onRecord(message)
         },
       })
     },

@@ -1,7 +1,14 @@
-import { measure } from './measure.ts'
+import { type BenchRecord, HEADER } from '../payload.ts'
+import { measure, type OnRecord } from './measure.ts'
 
 interface Message {
+  readonly key: Buffer | null
   readonly value: Buffer
+  readonly headers?: Readonly<Record<string, Buffer>>
+}
+
+function toMessage({ key, value, header }: BenchRecord): Message {
+  return header === null ? { key, value } : { key, value, headers: { [HEADER]: header } }
 }
 
 /** The part of @kafkats/client that is used here. */
@@ -18,11 +25,11 @@ interface Kafkats {
 measure(async (load, { bootstrap }) => {
   const { KafkaClient } = (await load('@kafkats/client')) as Kafkats
   const client = new KafkaClient({ clientId: 'bench', brokers: [...bootstrap], logLevel: 'silent' })
-  const readInGroup = async (topic: string, groupId: string, onRecord: (bytes: number) => void): Promise<void> => {
+  const readInGroup = async (topic: string, groupId: string, onRecord: OnRecord): Promise<void> => {
     await client.connect()
     const consumer = client.consumer({ groupId, autoOffsetReset: 'earliest', maxRecords: 10_000 })
     const handle = async (messages: readonly Message[]): Promise<void> => {
-      for (const { value } of messages) onRecord(value.length)
+      for (const message of messages) onRecord(message)
     }
     await consumer.runBatch(topic, handle, { partitionConcurrency: 3 })
   }
@@ -36,12 +43,8 @@ measure(async (load, { bootstrap }) => {
         maxBatchBytes: 65_536,
       })
       return {
-        send: (value) => producer.send(topic, { value }),
-        sendMany: (values) =>
-          producer.send(
-            topic,
-            values.map((value) => ({ value })),
-          ),
+        send: (record) => producer.send(topic, toMessage(record)),
+        sendMany: (records) => producer.send(topic, records.map(toMessage)),
       }
     },
     readInGroup,
