@@ -1,5 +1,5 @@
 import { encodeBatch, readRecords } from '@millrace/records'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { RecordBuffer } from '../../src/records/batch-writer.ts'
 import { type Data, headerEntries } from '../../src/records/record.ts'
