@@ -37,12 +37,12 @@ const BUGS: readonly (readonly [name: string, test: RandomTest, plantBug: () => 
         ProcessOperator,
         'keyState',
         (right) =>
-          function (store: Store<unknown, unknown>) {
+          function (store: Store<unknown, unknown>, plain: Store<unknown, unknown>) {
             const set: typeof store.set = (key, value, time) => {
               store.delete(key, time)
               store.set(key, value, time)
             }
-            return right.call(this, { ...store, set } as never)
+            return right.call(this, { ...store, set } as never, plain)
           },
       )
     },
@@ -56,7 +56,7 @@ const BUGS: readonly (readonly [name: string, test: RandomTest, plantBug: () => 
         'visitMatches',
         (right) =>
           function (this: StreamJoinOperator, ...args) {
-            Reflect.set(this, 'late', (row: Row) => args[1] === 'left' && this['emitPair'](row, 'left', null))
+            Reflect.set(this['context'], 'late', (row: Row) => args[1] === 'left' && this['emitPair'](row, 'left', null))
             return right.apply(this as never, args)
           },
       ),
