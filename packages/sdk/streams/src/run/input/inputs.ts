@@ -24,6 +24,8 @@ export interface InputsDeps extends OutageWatchDeps {
   readonly upstream?: ReadonlyMap<string, UpstreamWait>
   /** See `upstreamBacklogs`. */
   readonly backlogs?: ReadonlyMap<string, () => number>
+  /** See `foreignKeyWaits`. */
+  readonly isJoinable?: ReadonlyMap<string, (time: number) => boolean>
 }
 
 /** The partitions that a task reads of one topic. */
@@ -116,6 +118,7 @@ export class Inputs implements Disposable {
       // The records of other tasks go first, and keep arriving, so the task's own backlog must not wait for each. They
       // only move the watermark, which the partition with the oldest unread record holds back.
       const time = isForeign(head) ? Math.min(...inputs.map((input) => input.writtenBy)) : this.inputOf(head).writtenBy
+      if (!isForeign(head) && this.deps.isJoinable?.get(head.topic)?.(time) === false) continue
       const canWait = order?.hasOwn === false && !inputs.some(({ isFull }) => isFull)
       if (canWait && !this.haveRead(time, [head])) continue
       heads.push(head)

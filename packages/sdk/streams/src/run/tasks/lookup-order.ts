@@ -22,17 +22,23 @@ export function sourcesOf(nodes: readonly Node[], last: readonly Node[]): Source
   return nodes.filter((node): node is SourceNode => node.kind === 'source' && names.has(node.name))
 }
 
-/** Returns the sources of both sides of the stream-table joins that read a repartition topic and another topic. */
-function joinedSources({ nodes, steps }: SubTopology): Record<'streams' | 'tables', SourceNode[]> {
+type JoinSides = Record<'streams' | 'tables', SourceNode[]>
+
+/** Returns the sources of both sides of each stream-table join that reads a repartition topic and another topic. */
+function joinsOf({ nodes, steps }: SubTopology): JoinSides[] {
   // Without the sinks, the search ends at the topics that the task reads.
   const own = nodes.filter(({ kind }) => kind !== 'sink')
-  const joins = steps.flatMap((step) => {
+  return steps.flatMap((step) => {
     const owners = steps.filter((other) => storesOf(other).some(({ name }) => step.reads.includes(name)))
     if (step.type !== 'lookup' || owners.length === 0) return []
     const [streams, tables] = [sourcesOf(own, [step]), sourcesOf(own, owners)]
     const all = [...streams, ...tables]
     return all.some(isRepartition) && new Set(topicsOf(all)).size > 1 ? { streams, tables } : []
   })
+}
+
+function joinedSources(subTopology: SubTopology): JoinSides {
+  const joins = joinsOf(subTopology)
   return { streams: joins.flatMap(({ streams }) => streams), tables: joins.flatMap(({ tables }) => tables) }
 }
 
@@ -49,6 +55,30 @@ export function awaitedSources({ nodes, parts }: Topology, subTopology: SubTopol
   const { streams, tables } = joinedSources(subTopology)
   const repartitions = [...streams, ...tables].filter(isRepartition)
   return new Map(repartitions.map((source) => [source.topic, sourcesOf(nodes, [source]).filter(isAwaited)]))
+}
+
+/**
+ * For each topic that is joined with the result of a foreign-key join, returns all sources that the result's rows pass,
+ * in topological order. They include the task's own, so the task must read on while only this topic waits. A topic that
+ * feeds such a result is left out, because it could wait for itself.
+ */
+export function foreignKeySources({ nodes, parts }: Topology, subTopology: SubTopology): Map<string, SourceNode[]> {
+  const joinsIn = (part: SubTopology): JoinSides[] => {
+    const answers = part.steps.flatMap(({ settings, inputs }) =>
+      settings['by'] === 'foreign key' ? inputs[0]?.node : [],
+    )
+    return joinsOf(part).filter(({ tables }) => tables.some(({ name }) => answers.includes(name)))
+  }
+  const upstreamOf = (joins: readonly JoinSides[]): SourceNode[] =>
+    sourcesOf(
+      nodes,
+      joins.flatMap(({ tables }) => tables),
+    )
+  const joins = joinsIn(subTopology)
+  if (joins.length === 0) return new Map()
+  const feeding = topicsOf(upstreamOf(parts.flatMap(joinsIn)))
+  const waiting = topicsOf(joins.flatMap(({ streams }) => streams)).filter((topic) => !feeding.includes(topic))
+  return new Map(waiting.map((topic) => [topic, upstreamOf(joins)]))
 }
 
 /** Whether a topic feeds a stream-table join through a repartition topic, which only a single writer keeps in order. */

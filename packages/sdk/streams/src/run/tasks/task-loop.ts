@@ -24,7 +24,7 @@ import { countTasks } from '../topics.ts'
 import { LookupOrder } from './lookup-order.ts'
 import type { LoopDeps } from './task-deps.ts'
 import { Turn } from './turn.ts'
-import { upstreamBacklogs, upstreamWaits } from './upstream-wait.ts'
+import { foreignKeyWaits, upstreamBacklogs, upstreamWaits } from './upstream-wait.ts'
 import { WrittenTopics } from '../commit/written-topics.ts'
 import { nextTurn } from '../world.ts'
 
@@ -137,7 +137,8 @@ export class TaskLoop implements Disposable {
     })
     const events = { signal: deps.ending, changed: () => this.inputs.changed() }
     const [upstream, backlogs] = [upstreamWaits(deps, events), upstreamBacklogs(deps, events)]
-    this.inputs = new Inputs({ ...deps, upstream, backlogs }, progress.offsets, idleMs / 2)
+    const isJoinable = foreignKeyWaits(deps, events)
+    this.inputs = new Inputs({ ...deps, upstream, backlogs, isJoinable }, progress.offsets, idleMs / 2)
     this.lookups = LookupOrder.create({ ...deps, written, task: this.task, now: () => this.wallClock })
     this.committed = deps.mustCommit === true ? '' : positionText(progress.offsets, progress.adopting ?? [])
     this.progress = progress

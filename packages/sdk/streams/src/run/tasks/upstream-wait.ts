@@ -8,7 +8,7 @@ import { coalesce } from '../coalesce.ts'
 import type { RunSettings } from '../options.ts'
 import type { PartitionCounts } from '../partitions/counts.ts'
 import type { World } from '../world.ts'
-import { awaitedSources, sourcesOf } from './lookup-order.ts'
+import { awaitedSources, foreignKeySources, sourcesOf } from './lookup-order.ts'
 
 /** How long a repartition topic whose records have no order to others counts as caught up after a check. */
 const CHECKED_MS = 100
@@ -83,6 +83,24 @@ export function upstreamBacklogs(
     backlogs.set(source.topic, () => commits.writtenBy(-Infinity))
   }
   return backlogs
+}
+
+/**
+ * Returns, for each topic that is joined with the result of a foreign-key join, whether that result has all rows that
+ * were written before a time.
+ */
+export function foreignKeyWaits(
+  deps: WorkerDeps & Partial<Shared> & { readonly subTopology: SubTopology },
+  events: Events,
+): Map<string, (time: number) => boolean> {
+  const { topology, subTopology, placements, shared } = deps
+  const waits = new Map<string, (time: number) => boolean>()
+  if (!placements || !shared) return waits
+  for (const [topic, sources] of foreignKeySources(topology, subTopology)) {
+    const commits = new UpstreamCommits({ ...deps, ...events, placements, shared }, sources)
+    waits.set(topic, (time) => commits.writtenBy(time) < Infinity)
+  }
+  return waits
 }
 
 /** The poll of each worker, which all its waiting tasks share. */

@@ -182,3 +182,28 @@ it("does not ask for the group's offsets while a repartitioned table stays the s
   expect(await joined(cluster, 3)).toEqual(each('a1 b1 c1'))
   expect(poll).not.toHaveBeenCalled()
 })
+
+it.each([
+  ['directly', undefined],
+  ['directly', 'murmur2'],
+  ['keyBy', undefined],
+] as const)('an event misses no earlier row of a foreign-key join: %s, partitioner %s', async (way, partitioner) => {
+  await using cluster = await startCluster({ topics: { ...topics, currencies: { partitions: 3 } } })
+  await cluster.send(
+    'currencies',
+    ['1', '2'].map((key) => ({ key, value: `€${key}` })),
+  )
+  await write(cluster, '1ab')
+  const app = streams('app', { idle: '2s' })
+  const formats = { value: text, ...(partitioner && { partitioner }) }
+  const prices = app
+    .table('prices', formats)
+    .join('in-currency', app.table('currencies', formats), { key: (price) => price }, (_, currency) => currency)
+  WAYS[way](app.stream('events', formats) as Texts)
+    .join('priced', prices, { kind: 'left' }, (event, price) => `${event}${price ?? '-'}`)
+    .to('out', text)
+  await using _ = await start(cluster, app)
+  expect(await joined(cluster, 2)).toEqual(each('a€1 b€1'))
+  await write(cluster, '2c')
+  expect(await joined(cluster, 3)).toEqual(each('a€1 b€1 c€2'))
+})
