@@ -1,6 +1,6 @@
 import { json } from '@millrace/client'
 import type { Job } from '../task/jobs.ts'
-import { plainKeys } from '../task/keys.ts'
+import { type KeyCodec, plainKeys } from '../task/keys.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { Store, StoreSpec } from '../task/store.ts'
 
@@ -60,10 +60,17 @@ const UNLINKED: Link = { previous: NO_KEY, next: '' }
  * notifications. Replaying the deletion would not resend them, because the row is already gone.
  */
 export function subscriberStore(name: string): StoreSpec<LinkKey, Link> {
+  // Both parts of a key are texts, so the cache can find a link without encoding its key.
+  const keys: KeyCodec<LinkKey> = {
+    ...plainKeys(json<LinkKey>()),
+    group: ([to]) => to,
+    id: ([, from]) => from,
+    sorted: () => keys,
+  }
   const partialMark = { key: PARTIAL, value: UNLINKED }
   return {
     name,
-    keys: plainKeys(json<LinkKey>()),
+    keys,
     value: json<Link>(),
     role: 'internal',
     isOfOtherKeys: true,

@@ -128,7 +128,7 @@ export class Task {
   first(heads: readonly ConsumedRecord[]): ConsumedRecord | undefined {
     // The end of another task's batch shows nothing about the next record of its topic.
     for (const head of heads) if (isForeign(head)) return head
-    for (const source of this.sources) source.noteEnd(heads, this.clock)
+    if (this.sources.length > 1) for (const source of this.sources) source.noteEnd(heads, this.clock)
     return heads.length > 1 ? firstRecord(this.ordering, heads, this.clock.realTime) : heads[0]
   }
 
@@ -154,8 +154,8 @@ export class Task {
       errors.input = null
     }
     // Check for due timers even if the watermark has not moved, because the record may have set a timer for a time that
-    // has already passed.
-    if (hasMoved || this.hasDue) this.moveTime()
+    // has already passed. Without timers, only the markers need the watermarks of the steps.
+    if ((hasMoved && this.timers.length > 0) || this.hasDue) this.moveTime()
     errors.endCall()
   }
 
@@ -198,6 +198,7 @@ export class Task {
    * downstream tasks estimate its event time from their own clocks.
    */
   takeMarkers(): { readonly topic: string; readonly marker: Marker }[] {
+    if (this.timers.length === 0 && !this.isNew) this.moveTime()
     return this.sinks.flatMap(({ role, name, topic }) => {
       const reached = this.watermarks.get(name)
       const last = this.markers.get(topic)
@@ -234,9 +235,8 @@ export class Task {
 
   /** Returns whether the entries that have changed since the last commit reach this count or approximate size. */
   changesReach(limit: { readonly count: number; readonly bytes: number }): boolean {
-    const stores = [...this.stores.values()]
-    if (stores.reduce((sum, store) => sum + store.changeCount, 0) >= limit.count) return true
-    return stores.reduce((sum, store) => sum + store.estimateChangeBytes(), 0) >= limit.bytes
+    if (this.stores.values().reduce((sum, store) => sum + store.changeCount, 0) >= limit.count) return true
+    return this.stores.values().reduce((sum, store) => sum + store.estimateChangeBytes(), 0) >= limit.bytes
   }
 
   /**
