@@ -6,6 +6,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs'
@@ -273,5 +274,24 @@ describe('a node whose disk is full', () => {
     expect(events).toContainEqual(expect.stringContaining('new records are rejected'))
     expect(events).toContainEqual(expect.stringContaining('enough space is free again'))
     expect(existsSync(node.errorFile) ? node.errors() : '').toBe('')
+  })
+
+  it('starts and serves reads again and again, while another file takes all the space that it releases', async (context) => {
+    context.skip(refusal !== null, refusal ?? '')
+    const [view, node] = [new ClusterView(cluster), cluster.node(1)]
+    const sizeOf = (name: string) => statSync(join(node.data, name), { throwIfNoEntry: false })?.size ?? 0
+    const fill = () => expect(() => appendFileSync(join(ballast, 'ballast'), Buffer.alloc(200 << 20))).toThrow('ENOSPC')
+    mkdirSync(ballast)
+    for (let start = 0; start < 3; start++) {
+      await waitFor('the reserve for startup', 20_000, () => sizeOf('reserved-startup-space') > 0 || null)
+      fill()
+      await waitFor('the release of the reserve', 20_000, () => sizeOf('reserved-space') === 0 || null)
+      await node.kill('SIGKILL')
+      fill()
+      await node.start()
+      await waitFor('the first record', 20_000, async () =>
+        (await view.askNode(1, (wire) => wire.fetch(TOPIC, 0))).values[0] === 'first' ? true : null,
+      )
+    }
   })
 })

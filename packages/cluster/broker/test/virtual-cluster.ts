@@ -240,7 +240,7 @@ export class VirtualCluster {
       )
     let text = ''
     for (const { name, kind } of await this.list(id, path))
-      if (name !== 'reserved-space')
+      if (!name.startsWith('reserved-'))
         text += await (kind === 'directory' ? this.diskText(id, `${path}/${name}`) : read(`${path}/${name}`))
     this.schedule.end(incarnation)
     return text

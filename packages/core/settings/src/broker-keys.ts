@@ -203,7 +203,7 @@ const OWN: Readonly<Record<string, Declared>> = {
   'log.dir.min.free.bytes': [
     long({ min: 1048576 }),
     '67108864',
-    'The minimum free disk space of a log directory. Below it, the directory rejects writes and leadership moves to in-sync replicas on other disks. The file reserved-space reserves a quarter of this amount.',
+    'The minimum free disk space of a log directory. Below it, the directory rejects writes and leadership moves to in-sync replicas on other disks. Two files reserve another three eighths of this amount.',
   ],
   'log.dirs': [list, null, 'A comma-separated list of data directories for partition logs.'],
   'log.retention.check.interval.ms': [

@@ -7,8 +7,9 @@ const POLL_WHEN_FULL_US = 1_000_000
  * The margin prevents flapping between full and not full.
  */
 const HYSTERESIS = 1.25
-/** The fraction of the minimum free space that is held in a reserve file. */
+/** The fractions of the minimum free space that are reserved for the running node, and for its next start. */
 const RESERVED_SHARE = 1 / 4
+const STARTUP_SHARE = 1 / 8
 /** The fraction of the disk, beyond the minimum, that must be free for its space not to count as low. */
 const LOW_SHARE = 1 / 20
 const MIB = 2 ** 20
@@ -36,6 +37,8 @@ export class DiskSpace {
   writtenBytes = 0
   private readonly options: DiskSpaceOptions
   private readonly reserved: ReservedSpace
+  private readonly reservedBytes: number
+  private readonly reservedForStartup: ReservedSpace
   private timer: Timer | null = null
   private ended = false
   private polling = false
@@ -48,11 +51,13 @@ export class DiskSpace {
   constructor(options: DiskSpaceOptions) {
     const { world, path, reserveBytes } = options
     this.options = options
-    this.reserved = new ReservedSpace(world.disk, path, Math.floor(reserveBytes * RESERVED_SHARE))
+    this.reserved = new ReservedSpace(world.disk, path, 'running')
+    this.reservedBytes = Math.floor(reserveBytes * RESERVED_SHARE)
+    this.reservedForStartup = new ReservedSpace(world.disk, path, 'startup')
   }
 
   start(): void {
-    this.reserved.detect(() => this.poll())
+    this.reserved.detect(() => this.reservedForStartup.detect(() => this.poll()))
   }
 
   end(): void {
@@ -116,13 +121,16 @@ export class DiskSpace {
    * minimum, plus room to recreate the reserve file if that file was released.
    */
   get neededBytes(): number {
-    const { reserved, options } = this
-    return options.reserveBytes * HYSTERESIS + (reserved.held ? 0 : reserved.bytes)
+    return this.options.reserveBytes * HYSTERESIS + (this.isReserveMissing ? this.reservedBytes : 0)
   }
 
   /** Whether the disk is about to fill up. */
   get isLow(): boolean {
     return this.full || this.freeBytes < this.neededBytes + this.totalBytes * LOW_SHARE
+  }
+
+  private get isReserveMissing(): boolean {
+    return this.reservedBytes > 0 && this.reserved.heldBytes !== this.reservedBytes
   }
 
   private poll(): void {
@@ -139,18 +147,17 @@ export class DiskSpace {
       if (error !== null || this.ended) return scheduleNext()
       this.freeBytes = volume.freeBytes
       this.totalBytes = volume.totalBytes
-      this.update(scheduleNext)
+      this.update(() => this.reserveForStartup(scheduleNext))
     })
   }
 
   private update(done: () => void): void {
     const { reserved, freeBytes, full } = this
     const { reserveBytes } = this.options
-    if (freeBytes < reserved.bytes) reserved.release()
-    const isMissing = !reserved.held && reserved.bytes > 0
+    if (freeBytes < this.reservedBytes) reserved.release()
     const isEnough = freeBytes >= this.neededBytes
     if (freeBytes < reserveBytes || (full && !isEnough)) this.setFull(true)
-    else if (isEnough && isMissing && (full || this.started)) return this.reserve(done)
+    else if (isEnough && this.isReserveMissing && (full || this.started)) return this.reserve(done)
     else this.setFull(false)
     done()
   }
@@ -160,11 +167,24 @@ export class DiskSpace {
    * report free space that is unusable, for example under a quota.
    */
   private reserve(done: () => void): void {
-    this.reserved.create((rejected) => {
+    this.reserved.create(this.reservedBytes, (rejected) => {
       if (rejected === null) this.setFull(false)
       else if (rejected.code === 'ENOSPC') this.setFull(true, rejected)
       done()
     })
+  }
+
+  /**
+   * Reserves space for the next start. A node that has started on a full disk takes back at most half of the free space,
+   * so that it can both run and start again.
+   */
+  private reserveForStartup(done: () => void): void {
+    const { heldBytes } = this.reservedForStartup
+    const maxBytes = Math.floor(this.options.reserveBytes * STARTUP_SHARE)
+    const bytes = Math.min(maxBytes, Math.floor(this.freeBytes / 2))
+    const isNeeded = heldBytes === 0 ? bytes > 0 : heldBytes < maxBytes && !this.full
+    if (this.started && isNeeded && !this.ended) this.reservedForStartup.create(bytes, () => done())
+    else done()
   }
 
   private setFull(full: boolean, rejected: IoError | null = null): void {

@@ -87,6 +87,7 @@ const KNOWN_ENTRIES: ReadonlySet<string> = new Set([
   'meta.properties',
   '.millrace-lock',
   'reserved-space',
+  'reserved-startup-space',
   'broker-epoch',
   'clock-checkpoint',
   'directory-stamp',

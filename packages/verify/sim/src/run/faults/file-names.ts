@@ -8,6 +8,7 @@ export const OWN_NAMES: readonly string[] = [
   'journal-life',
   'stray',
   'reserved-space',
+  'reserved-startup-space',
   'directory-stamp',
   'next-producer-id',
   'acks-1-topics',
