@@ -1,8 +1,19 @@
-import type { Address, Done, ErrorCode, Histogram, IoError, StateOwner, Timer, Uuid, World } from '@millrace/base'
+import type {
+  Address,
+  Done,
+  ErrorCode,
+  Histogram,
+  IoError,
+  StateOwner,
+  Timer,
+  Uuid,
+  World,
+  ReadMemory,
+} from '@millrace/base'
 import type { GroupRequest, GroupView, Reply } from '@millrace/groups'
 import { type ClusterImage, type PartitionImage, type TopicClosure } from '@millrace/metadata'
 import type { MirrorSource } from '@millrace/settings'
-import type { EpochEnd, FlushMode, LogSlice, ReadMemory, TimestampHit } from '@millrace/storage'
+import type { EpochEnd, FlushMode, LogSlice, TimestampHit } from '@millrace/storage'
 import type { AbortedRange } from '@millrace/tiering'
 import type { BatchOrigin, ProducerIdentity, ProducerView } from '@millrace/transactions'
 import type { BrokerFailures } from './controller-link/broker-failures.ts'

@@ -271,6 +271,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     if (this.requestBudget.hasTooManyWaiting) this.closeWaiting(now - LONG_WAIT_US)
     this.closeSilent(this.requestBudget.silent())
     if (this.responseBudget.used > this.responseBudget.limit) this.closeStalled(now)
+    this.unblockLargeReads(now)
     if (this.maintenanceCount++ % IDLE_INTERVAL === 0) {
       this.handlerDeps.watches.removeIdle(now)
       this.handlerDeps.shareSessions.removeUnused()
@@ -330,6 +331,18 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       const reason = `it did not read its responses, and such responses use all of the ${responseBudget.limit} bytes for them`
       connection.disconnectWithWarning('response-budget', reason)
     }
+  }
+
+  /** Closes connections that do not read a large response, while other clients wait for its memory. */
+  private unblockLargeReads(nowUs: number): void {
+    const { largeReads } = this.handlerDeps.buffers
+    if (!largeReads.hasWaiting) return
+    for (const connection of this.connections) {
+      if (connection.stalledBytes(nowUs) <= LIMITS.fetchPieceBytes) continue
+      const reason = 'it did not read a large response, and other clients are waiting for its memory'
+      connection.disconnectWithWarning('response-budget', reason)
+    }
+    largeReads.expire()
   }
 }
 

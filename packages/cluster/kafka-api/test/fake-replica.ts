@@ -208,7 +208,18 @@ export class FakeReplica implements Replica {
     }
   }
 
-  read(offset: number, { maxBytes, memory }: ReadLimits, done: Done<LogSlice>): LogSlice | null {
+  read(offset: number, limits: ReadLimits, done: Done<LogSlice>): LogSlice | null {
+    const [first] = this.from(offset)
+    if (!this.readsFromDisk || first === undefined || first.length <= limits.maxBytes || !limits.memory?.admit)
+      return this.readBatches(offset, limits, done)
+    limits.memory.admit(first.length, (isAdmitted) => {
+      if (isAdmitted) this.readBatches(offset, limits, done)
+      else this.world.timers.after(0, () => done(null, { parts: [], bytes: 0, nextOffset: offset }))
+    })
+    return null
+  }
+
+  private readBatches(offset: number, { maxBytes, memory }: ReadLimits, done: Done<LogSlice>): LogSlice | null {
     const parts: Uint8Array[] = []
     let bytes = 0
     for (const batch of this.from(offset)) {

@@ -23,7 +23,6 @@ export type {
   LogSlice,
   OpenedLogs,
   PartitionLog,
-  ReadMemory,
   TimestampHit,
   TornLog,
 } from './types.ts'

@@ -1,4 +1,4 @@
-import type { Disk, DiskDelay, Done, Histogram, IoError, Steps, Uuid } from '@millrace/base'
+import type { Disk, DiskDelay, Done, Histogram, IoError, ReadMemory, Steps, Uuid } from '@millrace/base'
 import type { TimestampHit } from '@millrace/records'
 import type { Donor, LogIdentity, LogIntegrity } from './integrity/types.ts'
 import type { ErasedDirectory } from './erasure/types.ts'
@@ -94,17 +94,6 @@ export interface LogEvents {
    * must use `LogIntegrity` to repair them. Without this method, the log is quarantined instead.
    */
   damaged?(): void
-}
-
-/** An allocator for read results. The caller must not reuse its memory until the read completes. */
-export interface ReadMemory {
-  /** Returns `bytes` bytes that nothing else uses. */
-  take(bytes: number): Uint8Array
-  /**
-   * If this method exists, a read may return tail cache memory instead of a copy. Do not modify that memory, and call
-   * `release` once when done with it.
-   */
-  addBorrow?(release: () => void): void
 }
 
 /**

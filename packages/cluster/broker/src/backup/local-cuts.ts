@@ -1,6 +1,17 @@
-import { ErrorCode, IoError, LIMITS, onRecycle, sum, type Timer, toChunks, type Uuid, type World } from '@millrace/base'
+import {
+  ErrorCode,
+  IoError,
+  LIMITS,
+  onRecycle,
+  sum,
+  type Timer,
+  toChunks,
+  type Uuid,
+  type World,
+  type ReadMemory,
+} from '@millrace/base'
 import { type ClusterImage, mayUpload, type PartitionImage, isCovered } from '@millrace/metadata'
-import type { LogSlice, ReadMemory } from '@millrace/storage'
+import type { LogSlice } from '@millrace/storage'
 import {
   type Bucket,
   type CutCalls,

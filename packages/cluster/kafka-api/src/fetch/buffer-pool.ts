@@ -1,4 +1,5 @@
 import { type Clock, LIMITS, trackRetained } from '@millrace/base'
+import { LargeReads } from './large-reads.ts'
 
 /**
  * The size of a pooled buffer. It holds one read from a partition plus a margin, because a read starts at the index
@@ -28,6 +29,8 @@ export interface BufferPoolOptions {
  * cost memory but do not block others.
  */
 export class BufferPool {
+  /** The budget for the reads that do not fit into a buffer. */
+  readonly largeReads: LargeReads
   private readonly clock: Clock
   private readonly maxBuffers: number
   private readonly onReturn: ((buffer: Uint8Array) => void) | undefined
@@ -41,6 +44,7 @@ export class BufferPool {
 
   constructor(clock: Clock, options: BufferPoolOptions = {}) {
     this.clock = clock
+    this.largeReads = new LargeReads(clock)
     this.maxBuffers = options.maxBuffers ?? LIMITS.fetchBuffers
     this.onReturn = options.onReturn
     trackRetained('the buffers for fetches', () => ({

@@ -1,6 +1,6 @@
-import { LIMITS } from '@millrace/base'
-import type { ReadMemory } from '@millrace/storage'
+import { LIMITS, type ReadMemory } from '@millrace/base'
 import { type BufferPool, bufferBytes } from './buffer-pool.ts'
+import type { WaitingRead } from './large-reads.ts'
 
 /** The maximum number of record bytes in one response, unless a single batch is larger. */
 export const maxResponseBytes = (): number => LIMITS.buffersPerFetch * LIMITS.fetchPieceBytes
@@ -17,6 +17,10 @@ export class FetchMemory implements ReadMemory {
   private buffers: Uint8Array[] = []
   /** Callbacks that release the memory borrowed from the tail cache. */
   private borrows: (() => void)[] = []
+  /** The buffers of reads that were too large for a pooled buffer. */
+  private largeBuffers: Uint8Array[] = []
+  private reservedBytes = 0
+  private waiting: WaitingRead | null = null
   /** How much of the last buffer is taken. */
   private usedBytes = 0
   private activeReads = 0
@@ -37,10 +41,32 @@ export class FetchMemory implements ReadMemory {
     )
   }
 
+  admit(bytes: number, done: (isAdmitted: boolean) => void): void {
+    const { largeReads } = this.pool
+    if (bytes <= bufferBytes()) return done(true)
+    const ended = (isAdmitted: boolean): void => {
+      if (isAdmitted) this.reservedBytes += bytes
+      done(isAdmitted)
+    }
+    if (this.released) return done(false)
+    if (largeReads.tryReserve(bytes)) return ended(true)
+    // A fetch that holds memory never waits for more, because two such fetches would wait for each other.
+    if (this.reservedBytes > 0 || this.waiting !== null) return done(false)
+    this.waiting = {
+      bytes,
+      ended: (isAdmitted) => {
+        this.waiting = null
+        ended(isAdmitted)
+      },
+    }
+    largeReads.wait(this.waiting)
+  }
+
   take(bytes: number): Uint8Array {
+    if (bytes > bufferBytes()) return this.takeLarge(bytes)
     const last = this.buffers.at(-1)
     if (last !== undefined && this.usedBytes + bytes <= last.length) return this.takeFrom(last, bytes)
-    const buffer = bytes <= bufferBytes() && this.buffers.length < LIMITS.buffersPerFetch ? this.pool.borrow() : null
+    const buffer = this.buffers.length < LIMITS.buffersPerFetch ? this.pool.borrow() : null
     if (buffer === null) return Buffer.allocUnsafeSlow(bytes)
     this.buffers.push(buffer)
     this.usedBytes = 0
@@ -77,7 +103,14 @@ export class FetchMemory implements ReadMemory {
   /** Releases the memory after the response has been written or dropped. */
   release(): void {
     this.released = true
+    if (this.waiting !== null) this.pool.largeReads.cancel(this.waiting)
     this.returnBuffers()
+  }
+
+  private takeLarge(bytes: number): Uint8Array {
+    const buffer = Buffer.allocUnsafeSlow(bytes)
+    this.largeBuffers.push(buffer)
+    return buffer
   }
 
   private takeFrom(buffer: Uint8Array, bytes: number): Uint8Array {
@@ -93,5 +126,15 @@ export class FetchMemory implements ReadMemory {
     this.borrows = []
     for (const release of borrows) release()
     if (!this.isAbandoned) for (const buffer of buffers) this.pool.release(buffer)
+    if (this.reservedBytes > 0) this.freeLargeBuffers()
+  }
+
+  /** Frees the memory at once, because the next reader allocates as much long before a garbage collection. */
+  private freeLargeBuffers(): void {
+    const { largeBuffers, reservedBytes } = this
+    this.largeBuffers = []
+    this.reservedBytes = 0
+    if (!this.isAbandoned) for (const { buffer } of largeBuffers) (buffer as ArrayBuffer).transfer(0)
+    this.pool.largeReads.release(reservedBytes)
   }
 }

@@ -1,4 +1,4 @@
-import { assert, type Done, IoError, LIMITS, type Steps } from '@millrace/base'
+import { assert, type Done, IoError, LIMITS, type Steps, type ReadMemory } from '@millrace/base'
 import { baseOffset, leaderEpoch, maxTimestamp, nextOffset } from '@millrace/records'
 import type {
   BatchObserver,
@@ -6,7 +6,6 @@ import type {
   LogConfig,
   LogSlice,
   PartitionLog,
-  ReadMemory,
   RetentionOptions,
   TimestampHit,
 } from '../types.ts'

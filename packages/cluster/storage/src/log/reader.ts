@@ -1,4 +1,4 @@
-import { type Done, IoError, isResourceShortage, LIMITS } from '@millrace/base'
+import { type Done, IoError, isResourceShortage, LIMITS, type ReadMemory } from '@millrace/base'
 import {
   baseOffset,
   BATCH_HEADER_BYTES,
@@ -11,7 +11,7 @@ import {
   repairCompacted,
   restOfGap,
 } from '@millrace/records'
-import type { LogSlice, ReadMemory } from '../types.ts'
+import type { LogSlice } from '../types.ts'
 import { tryIo } from '../disk/flow.ts'
 import { scheduled } from '../disk/scheduled-file.ts'
 import { indexAfter, type Segment, segmentAt } from '../segment/segment.ts'
@@ -240,13 +240,13 @@ export class LogReader {
    * Handles a read that hit an unreadable part of a file. Unless the log is quarantined as a result, the read is
    * retried for its first batch only, which may lie before the damage.
    */
-  private onUnreadable(request: ReadRequest, { segment, generation }: Window, error: UnreadableError): void {
+  private onUnreadable(request: ReadRequest, window: Window, error: UnreadableError): void {
     const { log } = this
     // The file may be short because of a truncation rather than damage. If so, restart the read.
-    if (generation !== log.generation || segment.removed) return this.start(request)
+    if (this.isOutdated(window)) return this.start(request)
     log.reportCorruption(error)
     if (log.quarantined !== null) return request.done(error, EMPTY_SLICE)
-    if (request.firstBatchOnly) return this.skipDamage(request, segment, error)
+    if (request.firstBatchOnly) return this.skipDamage(request, window.segment, error)
     request.firstBatchOnly = true
     this.start(request)
   }
@@ -267,8 +267,7 @@ export class LogReader {
 
   private onRead(request: ReadRequest, window: Window, bytes: Uint8Array): void {
     const { log } = this
-    // Restart the read if the log was truncated or the segment was removed meanwhile.
-    if (window.generation !== log.generation || window.segment.removed) return this.start(request)
+    if (this.isOutdated(window)) return this.start(request)
     const found = findBatches(bytes, { window, request, epochs: log.epochs })
     const isMissed = found.kind === 'slice' ? baseOffset(bytes, found.from) > request.from : found.kind === 'wrongIndex'
     if (request.damage !== null && isMissed) return request.done(request.damage, EMPTY_SLICE)
@@ -282,7 +281,7 @@ export class LogReader {
         for (let at = found.from; at < found.to; at += batchBytes(bytes, at)) repairCompacted(bytes, at)
         return request.done(null, toSlice(bytes, found, request.memory))
       case 'more':
-        return this.open(
+        return this.readBatch(
           request,
           { ...window, position: found.position, firstOffset: found.firstOffset, indexedOffset: -1 },
           found.bytes,
@@ -300,6 +299,22 @@ export class LogReader {
           new CorruptLogError(window.segment.logPath, `${found.detail}, at byte ${found.position}`),
         )
     }
+  }
+
+  /** Reads a batch that the last read has cut off, once there is memory for it. */
+  private readBatch(request: ReadRequest, window: Window, bytes: number): void {
+    const { memory } = request
+    if (memory.admit === undefined || bytes <= request.into.length) return this.open(request, window, bytes)
+    memory.admit(bytes, (isAdmitted) => {
+      if (!isAdmitted) request.done(null, { parts: [], bytes: 0, nextOffset: request.from })
+      else if (this.isOutdated(window)) this.start(request)
+      else this.open(request, window, bytes)
+    })
+  }
+
+  /** Whether the log was truncated or the segment was removed since the read began. */
+  private isOutdated({ generation, segment }: Window): boolean {
+    return generation !== this.log.generation || segment.removed
   }
 
   private loadIndex(segment: Segment): void {

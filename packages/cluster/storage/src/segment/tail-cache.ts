@@ -1,6 +1,6 @@
-import { trackBorrows, concatInto, type BorrowCount, trackRetained } from '@millrace/base'
+import { trackBorrows, concatInto, type BorrowCount, trackRetained, type ReadMemory } from '@millrace/base'
 import { BATCH_HEADER_BYTES, baseOffset, batchBytes, isGap, nextOffset } from '@millrace/records'
-import type { LogSlice, ReadMemory } from '../types.ts'
+import type { LogSlice } from '../types.ts'
 
 /** The size of a slab, the unit in which the cache allocates memory. A small cache uses smaller slabs. */
 const SLAB_BYTES = 1024 * 1024

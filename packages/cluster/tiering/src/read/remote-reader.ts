@@ -20,6 +20,8 @@ import { blocksFor, holeSlice, pendingSlice, sliceBatches, withoutErased } from 
 import { type Task, TaskQueue } from './tasks.ts'
 import type { ReadCounters, ReadStatus, RemoteLog, RemoteRead, RemoteSlice } from './types.ts'
 
+type BoundedRead = RemoteRead & { readonly below: number }
+
 /** The timeout of a search. It is below the clients' request timeout, because a search blocks its connection. */
 const SEARCH_TIMEOUT_US = 10_000_000
 /** The shorter timeout for searches whose callers can do without the result. */
@@ -217,11 +219,21 @@ export class RemoteReader {
     })
   }
 
-  private readChunk(
-    chunk: Chunk,
-    read: RemoteRead & { readonly below: number },
-    done: Done<RemoteSlice>,
-  ): RemoteSlice | null {
+  /** Reads from a cached chunk. A read of a large batch first waits until there is memory for it. */
+  private readChunk(chunk: Chunk, read: BoundedRead, done: Done<RemoteSlice>): RemoteSlice | null {
+    const { memory, offset } = read
+    const { bytes } = blocksFor(chunk.index, read).range
+    if (memory?.admit === undefined || bytes <= LIMITS.fetchPieceBytes) return this.copyBlocks(chunk, read, done)
+    const resume = (isAdmitted: boolean): void => {
+      const isCached = (chunk.content !== null || chunk.file !== null) && !chunk.log.isOver()
+      const slice = isAdmitted && isCached ? this.copyBlocks(chunk, read, done) : pendingSlice(offset)
+      if (slice !== null) done(null, slice)
+    }
+    memory.admit(bytes, (isAdmitted) => this.world.timers.after(0, () => resume(isAdmitted)))
+    return null
+  }
+
+  private copyBlocks(chunk: Chunk, read: BoundedRead, done: Done<RemoteSlice>): RemoteSlice | null {
     const blocks = blocksFor(chunk.index, read)
     const { bytes } = blocks.range
     const at = blocks.range.at - chunk.index.range.at

@@ -1,3 +1,4 @@
+import type { ReadMemory } from '@millrace/base'
 import type { TierHead } from '@millrace/metadata'
 import type { AbortedRange } from '../format/segment-index.ts'
 import type { TieredPartition } from '../format/types.ts'
@@ -23,7 +24,7 @@ export interface RemoteLog extends TieredPartition {
 export interface RemoteRead {
   readonly offset: number
   readonly maxBytes: number
-  readonly memory?: { take(bytes: number): Uint8Array } | undefined
+  readonly memory?: ReadMemory | undefined
 }
 
 /** The result of a read. */

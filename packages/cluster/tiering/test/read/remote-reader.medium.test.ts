@@ -33,6 +33,33 @@ function partitions(count: number, batches: number): ModelLog[] {
 const renamed = (name: string): string => name.replace('0', '1')
 const downloaded = (): number => rig.reader.status().downloadedBytes
 
+it('a large batch takes memory only after it is admitted, also if its chunk is evicted meanwhile', () => {
+  using _ = overrideLimits({ fetchPieceBytes: 512, remoteChunkMemoryBytes: 1, remotePinUs: 250_000 })
+  const counts = { admitted: 0, refused: 0, taken: 0, unadmitted: 0 }
+  let admittedBytes = 0
+  const memory = {
+    admit(bytes: number, done: (isAdmitted: boolean) => void) {
+      rig.time.after(rig.draw.pick([0, 1000, 3_000_000]), () => {
+        const isAdmitted = rig.draw.chance(70)
+        counts[isAdmitted ? 'admitted' : 'refused']++
+        admittedBytes = isAdmitted ? bytes : 0
+        done(isAdmitted)
+      })
+    },
+    take(bytes: number) {
+      if (bytes > 512) counts[bytes === admittedBytes ? 'taken' : 'unadmitted']++
+      return new Uint8Array(bytes)
+    },
+  }
+  const consumers = [consume(rig, log, { memory }), consume(rig, partitions(1, 400)[0]!, { pauseUs: 100_000 })]
+  rig.until(() => consumers.every(({ isDone }) => isDone), 3000)
+  expect(consumers.map(({ errors }) => errors)).toEqual([0, 0])
+  expect(counts.unadmitted).toBe(0)
+  expect(counts.refused).toBeGreaterThan(0)
+  expect(counts.taken).toBeGreaterThan(0)
+  expect(counts.taken).toBeLessThan(counts.admitted)
+})
+
 describe('downloads', () => {
   it('are shared by all readers, and a later one reads from the disk', () => {
     rig.useDisk(1e6)

@@ -8,6 +8,7 @@ import {
   type ObjectStore,
   type OpenMode,
   withDeadlines,
+  type ReadMemory,
 } from '@millrace/base'
 import { NO_TIER_HEAD, type TierHead } from '@millrace/metadata'
 import { encodeBatch, type TimestampHit } from '@millrace/records'
@@ -219,6 +220,7 @@ interface ConsumerOptions {
   readonly pollUs?: number
   /** The time between a read and the next fetch. */
   readonly pauseUs?: number
+  readonly memory?: ReadMemory | undefined
   readonly check?: (offset: number, slice: RemoteSlice) => void
 }
 
@@ -226,7 +228,7 @@ interface ConsumerOptions {
 export function consume(
   rig: Rig,
   log: ModelLog,
-  { offset = 0, maxBytes = 400, pollUs = 0, pauseUs = 1000, check }: ConsumerOptions = {},
+  { offset = 0, maxBytes = 400, pollUs = 0, pauseUs = 1000, memory, check }: ConsumerOptions = {},
 ) {
   const state = { offset, errors: 0, isDone: false }
   const arrived: Done<RemoteSlice> = (error, slice) => {
@@ -243,7 +245,7 @@ export function consume(
     if (state.isDone) return
     if (!rig.reader.prepare(log, state.offset))
       return void (pollUs > 0 ? rig.time.after(pollUs, fetch) : log.watchers.add(fetch))
-    const slice = rig.reader.read(log, { offset: state.offset, maxBytes }, arrived)
+    const slice = rig.reader.read(log, { offset: state.offset, maxBytes, memory }, arrived)
     if (slice !== null) arrived(null, slice)
   }
   fetch()
