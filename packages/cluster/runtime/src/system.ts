@@ -12,6 +12,8 @@ export interface System {
   readonly syncsOnWrite: boolean
   /** Whether a process can turn off the kernel's readahead for a file, and count the bytes it reads from devices. */
   readonly controlsReadahead: boolean
+  /** Whether an open file can be opened again with O_DIRECT, through /proc. */
+  readonly hasDirectIo: boolean
   /** Whether a large file is removed in steps, by truncating it after it has lost its name. */
   readonly removesGradually: boolean
   /** Whether a file or directory can be synced only through a descriptor that is open for writing. */
@@ -56,6 +58,7 @@ const LINUX: System = {
   name: 'linux',
   syncsOnWrite: true,
   controlsReadahead: true,
+  hasDirectIo: true,
   removesGradually: true,
   syncNeedsWriteAccess: false,
   noDirectorySync: [],
@@ -72,6 +75,7 @@ const MACOS: System = {
   name: 'macos',
   syncsOnWrite: false,
   controlsReadahead: false,
+  hasDirectIo: false,
   removesGradually: false,
   ignoresCase: true,
   levelFlushesDrive: false,
@@ -81,6 +85,7 @@ const WINDOWS: System = {
   name: 'windows',
   syncsOnWrite: false,
   controlsReadahead: false,
+  hasDirectIo: false,
   removesGradually: false,
   syncNeedsWriteAccess: true,
   // EISDIR is libuv's name for ERROR_INVALID_FUNCTION.

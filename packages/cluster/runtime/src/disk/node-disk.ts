@@ -20,7 +20,6 @@ const FLAGS = {
   append: O_RDWR | O_CREAT,
   create: O_RDWR | O_CREAT | O_TRUNC,
   // With O_DSYNC a write returns when it is on disk, in a third of the time of a write and a sync.
-  // O_DIRECT would save about 45 µs of CPU time per write of 4 KiB, but it requires a copy into aligned memory.
   overwrite: O_RDWR | O_CREAT | O_DSYNC,
 } satisfies Record<OpenMode, number>
 

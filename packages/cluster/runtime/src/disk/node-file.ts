@@ -4,7 +4,7 @@ import { IoError } from '@millrace/base'
 import type { Done, File, OpenMode } from '@millrace/base'
 import { closedError, ioError } from '../io-error.ts'
 import type { System } from '../system.ts'
-import { readDirect } from './direct-reads.ts'
+import { DirectWriter, readDirect } from './direct-io.ts'
 import type { FileCalls } from './file-calls.ts'
 import { advise, deviceReadBytes } from './page-cache.ts'
 
@@ -20,6 +20,7 @@ export class NodeFile implements File {
   private readonly calls: FileCalls
   private readonly system: System
   private readonly closed: () => void
+  private readonly directWriter: DirectWriter | null
   private length: number
   /** The error that fails all later writes, set after a failure that leaves the file's state on disk unknown. */
   private poison: IoError | null = null
@@ -41,6 +42,7 @@ export class NodeFile implements File {
     this.calls = calls
     this.system = system
     this.closed = closed
+    this.directWriter = mode === 'overwrite' && system.hasDirectIo ? new DirectWriter(calls, fd) : null
   }
 
   get size(): number {
@@ -91,7 +93,7 @@ export class NodeFile implements File {
   }
 
   readUncached(at: number, into: Uint8Array, done: Done<number>): void {
-    if (this.closing !== null || !this.system.controlsReadahead) return this.read(at, into, done)
+    if (this.closing !== null || !this.system.hasDirectIo) return this.read(at, into, done)
     this.inFlight++
     readDirect(this.calls, { fd: this.fd, at, into }, (error, count) => {
       if (error === null && count === null) return this.readPiece(at, into, 0, done)
@@ -165,7 +167,7 @@ export class NodeFile implements File {
   }
 
   closeBlocking(): void {
-    if (this.closing !== null || this.inFlight > 0) return this.close(() => undefined)
+    if (this.closing !== null || this.inFlight > 0 || this.directWriter !== null) return this.close(() => undefined)
     this.closing = () => undefined
     this.closed()
     try {
@@ -219,13 +221,16 @@ export class NodeFile implements File {
   private writePiece(at: number, parts: readonly Uint8Array[], done: (error: IoError | null) => void): void {
     let left = 0
     for (const part of parts) left += part.length
-    this.calls.writev(this.fd, parts, at, (error, count) => {
+    const written = (error: Error | null, count: number | null): void => {
       if (error !== null) return done(ioError(this.path, error))
+      if (count === null) return this.calls.writev(this.fd, parts, at, written)
       this.length = Math.max(this.length, at + count)
       if (count === left) return done(null)
       if (count === 0) return done(new IoError('EIO', this.path, 'the system wrote 0 bytes'))
       this.writePiece(at + count, remainder(parts, count), done)
-    })
+    }
+    if (this.directWriter === null) written(null, null)
+    else this.directWriter.write(at, parts, written)
   }
 
   private readPiece(at: number, into: Uint8Array, filled: number, done: Done<number>): void {
@@ -252,7 +257,9 @@ export class NodeFile implements File {
   private release(): void {
     this.closed()
     const done = this.closing as Done<void>
-    this.calls.close(this.fd, (error) => done(error === null || error === undefined ? null : ioError(this.path, error)))
+    const close = (): void => this.calls.close(this.fd, (error) => done(error ? ioError(this.path, error) : null))
+    if (this.directWriter === null) close()
+    else this.directWriter.close(close)
   }
 }
 
