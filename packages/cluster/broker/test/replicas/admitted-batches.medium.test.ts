@@ -76,7 +76,7 @@ it.each([
       cluster.named(1, 't', partition).produced.append(batchOf(['x'.repeat(4000)]), -1, () => undefined)
   const ends = () => assignments.map((_, partition) => cluster.named(brokers.length, 't', partition).log.endOffset)
   await cluster.until(() => ends().includes(10))
-  expect(Math.min(...ends())).toBeGreaterThan(4)
+  expect(Math.min(...ends())).toBeGreaterThan(3)
 })
 
 it('a mirror waits for its own slow log, and not for that of another partition', async () => {

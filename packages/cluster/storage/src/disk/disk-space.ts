@@ -175,8 +175,8 @@ export class DiskSpace {
   }
 
   /**
-   * Reserves space for the next start. A node that has started on a full disk takes back at most half of the free space,
-   * so that it can both run and start again.
+   * Reserves space for the next start. A node that has started on a full disk takes back at most half of the free
+   * space, so that it can both run and start again.
    */
   private reserveForStartup(done: () => void): void {
     const { heldBytes } = this.reservedForStartup

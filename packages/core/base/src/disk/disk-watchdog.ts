@@ -1,7 +1,11 @@
 import { IoError } from '../errors/errors.ts'
 import type { Done, Timer, World } from '../world/world.ts'
 
-const TICKS_PER_TIMEOUT = 18
+/**
+ * By default, two ticks pass in less than `LIMITS.delayedWriteUs`. A hung journal write is thus suspected before the
+ * blocking write of the same appends to their segment.
+ */
+const TICKS_PER_TIMEOUT = 20
 /** The timeout multiplier for background calls, as long as the disk keeps completing other calls. */
 const BACKGROUND_TIMEOUTS = 10
 /** A call gets one extra timeout period per this many bytes transferred. */

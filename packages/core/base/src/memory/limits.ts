@@ -78,11 +78,8 @@ export const LIMIT_TABLE = {
    * should be a small fraction of that cache's size.
    */
   delayedBytes: limit(4 * MIB, 1),
-  /**
-   * The maximum time that an append is buffered before it is written to its segment. By default, the disk watchdog needs
-   * up to a second to suspect a hung journal write. This limit is longer, so that the write does not block the node.
-   */
-  delayedWriteUs: limit(1.2 * SECOND_US, 1000),
+  /** The maximum time that an append is buffered before it is written to its segment. */
+  delayedWriteUs: limit(SECOND_US, 1000),
   /**
    * The maximum step by which a journal file is extended in advance. A write that extends a file costs several times
    * more than a write into existing space.
