@@ -53,6 +53,27 @@ describe('published results', () => {
     expect(shown('headline')).toContain('| Startup (a tie) | 2.12 s (2–3) | 2.5 s |')
   })
 
+  const rates = (row: string, values: Record<string, number>): Result => ({
+    ...comparison(row),
+    figures: Object.entries(values).map(([column, value]) => ({ row, column, unit: '', value, rounds: 3 })),
+  })
+
+  it('compares at equal durability first, and then with the defaults', () => {
+    const values = { Millrace: 1, 'Kafka with fsync': 2, 'Millrace without fsync': 3, Kafka: 4 }
+    publish('kafka-throughput', rates('One send at a time', values), directory)
+    expect(shown('headline').split('\n').slice(4, 7)).toEqual([
+      '| Both sync: one send at a time | 1 | 2 |',
+      '| Neither syncs: one send at a time | 3 | 4 |',
+      '| Defaults, only Millrace syncs: one send at a time | 1 | 4 |',
+    ])
+  })
+
+  it('compares the client with the fastest client that is not its own adapter', () => {
+    const values = { Millrace: 5, '@millrace/kafkajs': 9, slow: 1, fast: 7 }
+    publish('clients', rates('Sends (thousand/s)', values), directory)
+    expect(shown('clients-headline')).toContain('| Sends (thousand/s) | 5 | 7 |')
+  })
+
   it('keeps the rows of an earlier run only for the same commit', () => {
     for (const row of ['First', 'Second']) publish('a', comparison(row), directory)
     expect(shown('a')).toMatch(/First.*Second/s)

@@ -8,6 +8,7 @@ import { FILE_SYSTEM_USAGE, useFileSystem } from './file-system.ts'
 import { JavaClients, kafkaLibs } from './java-clients.ts'
 import { type Load, LOADS, PROBE } from './loads.ts'
 import { MeasuredCluster, type Window } from './measured-cluster.ts'
+import { OTHER_DURABILITY, PAIRS, type Product } from './pairs.ts'
 import { kafkaProgram, type System } from './systems.ts'
 import { StillColdError, Turns } from './turns.ts'
 
@@ -19,7 +20,7 @@ const USAGE = `npm run bench -- versus [options]
                    (default: ${DEFAULT_LOADS})
   --kafka 4.4.0    the version of Kafka and its clients, which is downloaded once
   --no-kafka       runs no Kafka cluster
-  --no-fsync       also measures Millrace with flush.mode=pagecache, which is Kafka's durability
+  --defaults       runs neither Millrace without fsync nor Kafka with fsync
   --tls            clients and nodes connect with TLS
 ${FILE_SYSTEM_USAGE}
   --before SOURCE  also measures an installed checkout or a commit of Millrace; its figures are never published
@@ -31,7 +32,7 @@ const bench = benchmark(USAGE, {
   loads: DEFAULT_LOADS,
   kafka: '4.4.0',
   'no-kafka': false,
-  'no-fsync': false,
+  defaults: false,
   tls: false,
   'file-system': null,
   before: null,
@@ -50,11 +51,12 @@ if (names.includes('sick') && (values.tls || values['file-system'] !== undefined
   throw new Error('--loads sick runs only without --tls and --file-system')
 
 const libs = kafkaLibs(values.kafka)
-const program = await millraceProgram()
-const systems: System[] = [{ name: 'Millrace', program }]
-if (values['no-fsync']) systems.push({ name: 'Millrace without fsync', program, lines: ['flush.mode=pagecache'] })
-if (values.before !== undefined) systems.push({ name: 'before', program: await millraceProgram(values.before) })
-if (!values['no-kafka']) systems.push({ name: 'Kafka', program: kafkaProgram(values.kafka) })
+/** The systems with their default durability. Faults and the ramp measure only these. */
+const products: (System & { readonly name: Product })[] = [{ name: 'Millrace', program: await millraceProgram() }]
+if (values.before !== undefined) products.push({ name: 'before', program: await millraceProgram(values.before) })
+if (!values['no-kafka']) products.push({ name: 'Kafka', program: kafkaProgram(values.kafka) })
+const variants = values.defaults ? [] : products.map((product) => ({ ...product, ...OTHER_DURABILITY[product.name] }))
+const isProduct = (name: string): boolean => name in OTHER_DURABILITY
 
 /** What distinguishes the rows of this run from those of a default run. */
 const conditions = [...(values.tls ? ['TLS'] : []), ...useFileSystem(values['file-system'])]
@@ -64,7 +66,7 @@ const cpu = comparison('kafka-cpu', 'CPU time per record or commit')
 const disk = comparison('kafka-disk', 'Bytes written per byte produced')
 const footprint = comparison('kafka-footprint', 'Measure')
 const sickness = comparison('kafka-sick-node', 'Seconds since the first pause')
-const ratios = bench.details('versus-ratios', 'Millrace as a multiple of')
+const ratios = bench.details('versus-ratios', 'Millrace as a multiple of the other system')
 let running: AsyncDisposableStack | undefined
 cleanAtSignal(async () => running?.disposeAsync())
 
@@ -72,7 +74,11 @@ function comparison(name: string, heading: string): Recorder {
   const add = bench.record(name, heading, values['no-kafka'] ? [] : [`Apache Kafka ${values.kafka}`])
   const addBefore = bench.details(`${name}-before`, heading)
   return (row, system, ...figure) =>
-    (bench.isPublishing && system === 'before' ? addBefore : add)([row, ...conditions].join(', '), system, ...figure)
+    (bench.isPublishing && system.startsWith('before') ? addBefore : add)(
+      [row, ...conditions].join(', '),
+      system,
+      ...figure,
+    )
 }
 
 function prepare(system: System, java: JavaClients, cleanup: AsyncDisposableStack): Promise<MeasuredCluster> {
@@ -88,7 +94,11 @@ async function measureFailover(system: System, victim: number): Promise<void> {
   footprint('Write pause when a node is killed', system.name, await killNode(cluster, victim), 's')
 }
 
-async function startClusters(cleanup: AsyncDisposableStack, shared?: JavaClients): Promise<MeasuredCluster[]> {
+async function startClusters(
+  systems: readonly System[],
+  cleanup: AsyncDisposableStack,
+  shared?: JavaClients,
+): Promise<MeasuredCluster[]> {
   const clusters: MeasuredCluster[] = []
   for (const system of systems) {
     say(`Starting ${system.name}`)
@@ -102,7 +112,7 @@ async function startClusters(cleanup: AsyncDisposableStack, shared?: JavaClients
 /** The load is so light that the systems run at the same time. */
 async function measureSickness(victim: number): Promise<void> {
   await using cleanup = (running = new AsyncDisposableStack())
-  const clusters = await startClusters(cleanup)
+  const clusters = await startClusters(products, cleanup)
   await Promise.all(clusters.map((cluster) => cluster.window(PROBE, 2 * seconds)))
   const timelines = await Promise.all(clusters.map((cluster) => sickenNode(cluster, victim)))
   for (const [at, { name }] of clusters.entries())
@@ -110,25 +120,30 @@ async function measureSickness(victim: number): Promise<void> {
 }
 
 function recordRound(load: Load, windows: ReadonlyMap<string, Window>): void {
-  const own = windows.get('Millrace') as Window
-  for (const { name } of systems) {
-    const window = windows.get(name) as Window
+  for (const name of new Set(Object.values(PAIRS).flat())) {
+    const window = windows.get(name)
+    if (window === undefined) continue
     throughput(load.title, name, window.perSecond, '/s')
     cpu(load.title, name, window.cpuUs, 'µs')
     if (load.rate === 0 && load.step.startsWith('send')) disk(load.title, name, window.amplification)
-    if (load === LOADS.bulk) footprint('Memory of three nodes under load', name, window.residentMb, 'MB')
-    if (window === own) continue
-    ratios(load.title, `${name}: speed`, own.perSecond / window.perSecond)
-    ratios(load.title, `${name}: CPU time`, own.cpuUs / window.cpuUs)
-    ratios(load.title, `${name}: p99`, own.p99Ms / window.p99Ms)
+    if (load === LOADS.bulk && isProduct(name))
+      footprint('Memory of three nodes under load', name, window.residentMb, 'MB')
+  }
+  for (const [title, pair] of Object.entries(PAIRS)) {
+    const [own, other] = pair.map((name) => windows.get(name))
+    if (own === undefined || other === undefined) continue
+    ratios(`${title}: ${load.title}`, 'Speed', own.perSecond / other.perSecond)
+    ratios(`${title}: ${load.title}`, 'CPU time', own.cpuUs / other.cpuUs)
+    ratios(`${title}: ${load.title}`, 'p99', own.p99Ms / other.p99Ms)
   }
 }
 
-async function compare(load: Load, clusters: readonly MeasuredCluster[]): Promise<void> {
+async function compare(load: Load, all: readonly MeasuredCluster[]): Promise<void> {
   const isRamp = load === LOADS.ramp
+  const clusters = all.filter(({ name }) => !isRamp || isProduct(name))
   const turns = new Turns(load, isRamp ? seconds / 2 : seconds, warmUpSeconds)
   // V8's compiler is not measured, so Millrace gets a warm-up of a fixed length.
-  for (const cluster of clusters) if (cluster.name !== 'Kafka') await cluster.window(load, 2 * seconds)
+  for (const cluster of clusters) if (!cluster.name.startsWith('Kafka')) await cluster.window(load, 2 * seconds)
   // Round 0 is not timed. The order alternates, so that a drift in the machine's speed favours no system.
   for (let round = isRamp ? 1 : 0; round <= rounds; round++) {
     say(`${load.title}: ${round === 0 ? 'warm-up' : `round ${round} of ${rounds}`}`)
@@ -145,7 +160,8 @@ async function compare(load: Load, clusters: readonly MeasuredCluster[]): Promis
 /** Returns false if a load was skipped. */
 async function compareAll(loads: readonly Load[]): Promise<boolean> {
   await using cleanup = (running = new AsyncDisposableStack())
-  const clusters = await startClusters(cleanup, cleanup.use(new JavaClients(libs)))
+  const systems = [...products, ...(loads.some((load) => load !== LOADS.ramp) ? variants : [])]
+  const clusters = await startClusters(systems, cleanup, cleanup.use(new JavaClients(libs)))
   // The JIT compilers see all producers early, because a new branch would later invalidate their work.
   for (const load of loads.filter(({ step, readers }) => step.startsWith('send') && readers === 0).toReversed())
     for (const cluster of clusters) await cluster.window(load, 1)
@@ -160,7 +176,7 @@ async function compareAll(loads: readonly Load[]): Promise<boolean> {
 }
 
 for (let round = 0; round < rounds; round++) {
-  if (names.includes('failover')) for (const system of systems) await measureFailover(system, (round % 3) + 1)
+  if (names.includes('failover')) for (const system of products) await measureFailover(system, (round % 3) + 1)
   if (names.includes('sick')) await measureSickness((round % 3) + 1)
 }
 const loads = Object.entries(LOADS).flatMap(([name, load]) => (names.includes(name) ? [load] : []))

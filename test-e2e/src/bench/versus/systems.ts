@@ -2,9 +2,10 @@
 import type { NodeProgram } from '@millrace/chaos'
 import { apacheKafka } from '../../harness/cluster/node-program.ts'
 import { kafkaLibs } from './java-clients.ts'
+import type { SystemName } from './pairs.ts'
 
 export interface System {
-  readonly name: 'Millrace' | 'Millrace without fsync' | 'Kafka' | 'before'
+  readonly name: SystemName
   readonly program: NodeProgram
   /** Settings of the nodes that differ from those of the other systems. */
   readonly lines?: readonly string[]

@@ -5,6 +5,7 @@ import { cleanAtSignal } from '../../../harness/program.ts'
 import { benchmark } from '../../../harness/report/benchmark.ts'
 import { formatNumber } from '../../../harness/report/result.ts'
 import { percentile } from '../../../harness/report/statistics.ts'
+import { OTHER_DURABILITY } from '../pairs.ts'
 import { kafkaProgram } from '../systems.ts'
 import { type Neighbor, NEIGHBORS } from './neighbors.ts'
 import { RECORD_BYTES, type Shape, Site } from './site.ts'
@@ -42,7 +43,7 @@ const KAFKA_LINES = ['log.initial.task.delay.ms=100']
 const SYSTEMS = {
   Millrace: { title: 'Millrace', kind: 'Millrace', lines: MILLRACE_LINES },
   before: { title: `Millrace ${values.before}`, kind: 'before', lines: MILLRACE_LINES },
-  'Kafka-fsync': { title: 'Kafka with fsync', kind: 'Kafka', lines: [...KAFKA_LINES, 'log.flush.interval.messages=1'] },
+  'Kafka-fsync': { title: 'Kafka with fsync', kind: 'Kafka', lines: [...KAFKA_LINES, ...OTHER_DURABILITY.Kafka.lines] },
   Kafka: { title: 'Kafka without fsync', kind: 'Kafka', lines: KAFKA_LINES },
 } as const
 
