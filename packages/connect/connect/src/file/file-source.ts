@@ -29,7 +29,8 @@ const CONFIG = {
 const POLL_MS = 250
 /** A task that has not seen the end of its file for this long is behind, for example because of backpressure. */
 const MAX_UNWATCHED_MS = 8 * POLL_MS
-const CHUNK_BYTES = 64 * 1024
+/** A poll returns the lines of one chunk, so small chunks would mean small requests to the broker. */
+const CHUNK_BYTES = 512 * 1024
 /** The maximum line length. No broker accepts a larger record. */
 const MAX_LINE_BYTES = 100 * 2 ** 20
 /**
@@ -167,7 +168,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     const end = this.bufferStart + length
     // Read larger chunks as a line gets longer. Each read copies the whole buffer, so many small reads would be slow.
     const size = Math.max(CHUNK_BYTES, length)
-    const { bytesRead, buffer } = await this.file.read(Buffer.alloc(size), 0, size, end)
+    const { bytesRead, buffer } = await this.file.read(Buffer.allocUnsafe(size), 0, size, end)
     // The check follows the read, so that no bytes of a file that was rewritten in between are accepted.
     this.isRewritten = !(await this.checkHead(this.file))
     if (this.isRewritten) return false
