@@ -5,8 +5,11 @@ export interface Trial {
   readonly site: Site
   /** The number of items. */
   readonly n: number
-  /** Runs the work that is measured. The rest of a run prepares its input and checks its result. */
-  readonly timed: <T>(work: () => T | Promise<T>) => Promise<T>
+  /**
+   * Runs the work that is measured. The rest of a run prepares its input and checks its result. Work that is too short
+   * to measure can run several `times`, of which the mean counts.
+   */
+  readonly timed: <T>(work: () => T | Promise<T>, times?: number) => Promise<T>
 }
 
 /** Resolves with the number of items that are found in the result, which must be `n`. */

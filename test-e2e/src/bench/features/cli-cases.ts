@@ -1,7 +1,7 @@
 import { sum } from '../../harness/report/statistics.ts'
 import type { Case, Peer, Run, Suite, Trial } from './case.ts'
 import { orders, paymentRecords } from './orders.ts'
-import { kcatConsuming, kcatProducing, keyedLines, loadIntoSqlite } from './peers.ts'
+import { kcatConsuming, kcatProducing, keyedLines, loadIntoSqlite, READS } from './peers.ts'
 import { AVRO_LANGUAGE, openCodec } from './schema-cases.ts'
 import { linesOf, write } from './site.ts'
 
@@ -18,7 +18,7 @@ function producing(...options: readonly string[]): Run {
 function consuming(input: (trial: Trial) => Promise<string>, ...options: readonly string[]): Run {
   return async (trial) => {
     const topic = await input(trial)
-    const output = await trial.timed(() => trial.site.cli(['consume', topic, '--until-end', ...options]))
+    const output = await trial.timed(() => trial.site.cli(['consume', topic, '--until-end', ...options]), READS)
     return linesOf(output).filter((line) => line.includes('@example.com')).length
   }
 }

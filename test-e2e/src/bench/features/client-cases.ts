@@ -3,7 +3,7 @@ import { Kafka as Replacement } from '@millrace/kafkajs'
 import { createTestCluster } from '@millrace/testing'
 import kafkajs, { type Kafka } from 'kafkajs'
 import type { Case, Peer, Run, Suite, Trial } from './case.ts'
-import { KCAT_COPYING, kcatConsuming, kcatProducing, LONE_SEND } from './peers.ts'
+import { KCAT_COPYING, kcatConsuming, kcatProducing, LONE_SEND, READS } from './peers.ts'
 import { finished, type Site, write } from './site.ts'
 
 const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
@@ -43,7 +43,7 @@ function codecCases(compression: Codec): Case[] {
     })
   const consume: Run = async (trial) => {
     const topic = await input(trial)
-    return trial.timed(() => trial.site.count(topic))
+    return trial.timed(() => trial.site.count(topic), READS)
   }
   return [
     { name: `produce, ${compression}`, via: 'library', items: 6_000, run: produce, peer: kcatProducing(compression) },

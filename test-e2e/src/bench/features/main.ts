@@ -38,11 +38,12 @@ const collectGarbage = runInNewContext('gc') as (options: object) => void
 function timer(site: Site, run: Run): Timer {
   return async (n) => {
     let totalMs = 0
-    const timed: Trial['timed'] = async (work) => {
+    const timed: Trial['timed'] = async (work, times = 1) => {
       collectGarbage({ type: 'minor' })
       const beforeMs = treeCpuMs(process.pid)
+      for (let left = times - 1; left > 0; left--) await work()
       const result = await work()
-      totalMs += treeCpuMs(process.pid) - beforeMs
+      totalMs += (treeCpuMs(process.pid) - beforeMs) / times
       return result
     }
     await using _ = { [Symbol.asyncDispose]: () => site.endTrial() }

@@ -3,6 +3,9 @@ import { DatabaseSync } from 'node:sqlite'
 import type { Peer, Trial } from './case.ts'
 import { linesOf, type Site } from './site.ts'
 
+/** How often a trial reads its topic if it does nothing else. */
+export const READS = 3
+
 /** Writes the orders to a file, each as its key, a tab and its value. */
 export function keyedLines({ site, n }: Trial): string {
   return site.file(
@@ -47,7 +50,7 @@ export function kcatConsuming(input = ({ site, n }: Trial) => site.input(n), ...
     name: 'kcat reading',
     async run(trial) {
       const topic = await input(trial)
-      return linesOf(await trial.timed(() => kcatRead(trial.site, topic, ...options))).length
+      return linesOf(await trial.timed(() => kcatRead(trial.site, topic, ...options), READS)).length
     },
   }
 }
