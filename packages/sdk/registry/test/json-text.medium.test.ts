@@ -108,6 +108,15 @@ test.each([
   expect(await through(field(type), `{"x":${text}}`)).toBe(`{"x":${expected}}`)
 })
 
+test('Avro fields may have the names of built-in members', async () => {
+  const fields = [
+    { name: '__proto__', type: card },
+    { name: 'constructor', type: 'int', default: 7 },
+  ]
+  const text = await through({ schema: { type: 'record', name: 'Odd', fields } }, '{"__proto__":{"number":"1"}}')
+  expect(text).toBe('{"__proto__":{"number":"1"},"constructor":7}')
+})
+
 test('fields may be missing where they have a default', async () => {
   expect(await through(field('int', { default: 7 }), '{}')).toBe('{"x":7}')
 })
