@@ -13,7 +13,7 @@ function measureGiven(cpuUs: (n: number, call: number) => number): Promise<Cost>
 describe('the verdict on growth', () => {
   it('passes a linear case, and leaves out the fixed costs of both sides', async () => {
     const cost = await measureGiven((n) => 500_000 + 5 * n)
-    expect(cost).toEqual({ smallUs: 5, largeUs: 5, growth: 1, peerUs: 2 })
+    expect(cost).toEqual({ items: ITEMS, smallUs: 5, largeUs: 5, growth: 1, peerUs: 2 })
     expect(isSuperlinear(cost)).toBe(false)
   })
 
@@ -23,7 +23,7 @@ describe('the verdict on growth', () => {
 
   it('fails a quadratic case whose fixed costs and warm-up are larger than its work', async () => {
     const cost = await measureGiven((n, call) => (call < 5 ? 9e6 : 1e6) + 5 * n + n ** 2 / 1_000)
-    expect(cost.growth).toBeCloseTo(15.1 / 6.1)
+    expect(cost.growth).toBeCloseTo(85.8 / 13.8)
     expect(isSuperlinear(cost)).toBe(true)
   })
 
@@ -32,12 +32,27 @@ describe('the verdict on growth', () => {
     expect(cost.growth).toBe(1)
   })
 
+  it('fails a case that costs twice as much per item with every tenfold input', async () => {
+    expect(isSuperlinear(await measureGiven((n) => n ** (1 + Math.log10(2))))).toBe(true)
+  })
+
+  it('passes a case whose cost per item has one step, at the size that is beyond it', async () => {
+    const cost = await measureGiven((n) => (n > 3 * ITEMS ? 15 : 5) * n)
+    expect([cost.items, isSuperlinear(cost)]).toEqual([4 * ITEMS, false])
+  })
+
+  it('does not enlarge a quadratic case that already takes long', async () => {
+    const cost = await measureGiven((n) => n ** 2)
+    expect([cost.items, isSuperlinear(cost)]).toEqual([ITEMS, true])
+  })
+
   it('fails a case whose time does not depend on its items', async () => {
     expect(isSuperlinear(await measureGiven(() => 1_000))).toBe(true)
   })
 
   it('lists superlinear cases first, and then the worst ratio', () => {
     const cost = (growth: number, ratio: number): Cost => ({
+      items: ITEMS,
       smallUs: 1,
       largeUs: growth,
       growth,

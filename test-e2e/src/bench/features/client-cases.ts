@@ -47,7 +47,7 @@ function codecCases(compression: Codec): Case[] {
   }
   return [
     { name: `produce, ${compression}`, via: 'library', items: 6_000, run: produce, peer: kcatProducing(compression) },
-    { name: `consume, ${compression}`, via: 'library', items: 10_000, run: consume, peer: kcatConsuming(input) },
+    { name: `consume, ${compression}`, via: 'library', items: 20_000, run: consume, peer: kcatConsuming(input) },
   ]
 }
 

@@ -2,13 +2,16 @@
 
 /** How many times its CPU time per item at N a case may take at 10 N. */
 export const MAX_GROWTH = 1.5
-/** A case fails only if this many measurements in a row show growth, because one can be disturbed. */
-export const MEASUREMENTS = 4
+const MEASUREMENTS = 4
+/** Growth in a run that takes longer than this is no noise, and larger runs could take hours. */
+const LONG_RUN_US = 20_000_000
 
 /** Runs a case with this many items, and resolves with its CPU time in microseconds. */
 export type Timer = (items: number) => Promise<number>
 
 export interface Cost {
+  /** The N of this measurement. */
+  readonly items: number
   /** The CPU time per item at N, in microseconds. */
   readonly smallUs: number
   /** The CPU time per item at 10 N. */
@@ -30,12 +33,19 @@ export function isSuperlinear({ growth }: Cost): boolean {
   return !(growth <= MAX_GROWTH)
 }
 
-/** Measures a case, and repeats that with more rounds for as long as it seems to be superlinear. */
+/**
+ * Measures a case. If it seems to be superlinear, this measures it again at 2 N, 4 N and 8 N. Noise matters less there,
+ * and so does a single step in the cost, as when the input outgrows a cache. Real growth only gets worse.
+ */
 export async function measure(plan: Plan): Promise<Cost> {
   let cost = await measureOnce(plan)
-  for (let done = 1; done < MEASUREMENTS && isSuperlinear(cost); done++)
-    cost = await measureOnce({ ...plan, rounds: plan.rounds + done })
+  for (let done = 1; done < MEASUREMENTS && isSuperlinear(cost) && isShort(cost); done++)
+    cost = await measureOnce({ ...plan, items: 2 * cost.items })
   return cost
+}
+
+function isShort({ items, largeUs }: Cost): boolean {
+  return 10 * items * largeUs < LONG_RUN_US
 }
 
 /**
@@ -59,7 +69,7 @@ async function measureOnce({ items, rounds, own, peer }: Plan): Promise<Cost> {
   const largeUs = (best.large - best.base) / (large - base)
   // If N items take no longer than a tenth of them, nothing was measured, and the case must not pass.
   const growth = smallUs > 0 && largeUs > 0 ? largeUs / smallUs : Infinity
-  return { smallUs, largeUs, growth, peerUs: (best.peerLarge - best.peerBase) / (large - base) }
+  return { items, smallUs, largeUs, growth, peerUs: (best.peerLarge - best.peerBase) / (large - base) }
 }
 
 /** Orders superlinear cases first, and then by the ratio to the peer. */

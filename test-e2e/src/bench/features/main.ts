@@ -1,9 +1,8 @@
 // Measures the CPU time per item of every feature at N and 10 N items, beside a peer, and fails if it grows.
 // Takes five minutes. Needs Linux and kcat.
 import { inspect } from 'node:util'
-import { setFlagsFromString } from 'node:v8'
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { treeCpuMs } from '../../harness/cluster/proc.ts'
 import { cleanAtSignal } from '../../harness/program.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 import { formatNumber } from '../../harness/report/result.ts'
@@ -11,6 +10,7 @@ import { ADMIN } from './admin-cases.ts'
 import type { Case, Run, Trial } from './case.ts'
 import { COMMANDS } from './cli-cases.ts'
 import { CLIENT } from './client-cases.ts'
+import { CpuMeter } from './cpu-meter.ts'
 import { type Cost, isSuperlinear, MAX_GROWTH, measure, type Timer, worstFirst } from './growth.ts'
 import { SCHEMAS } from './schema-cases.ts'
 import { CONNECTORS, CONSOLE } from './service-cases.ts'
@@ -32,18 +32,31 @@ const only = new RegExp(options.values.only, 'i')
 
 process.env['KAFKAJS_NO_PARTITIONER_WARNING'] = '1'
 setFlagsFromString('--expose-gc')
-const collectGarbage = runInNewContext('gc') as (options: object) => void
+const gc = runInNewContext('gc') as (options: object) => void
+const MAX_GARBAGE_BYTES = 32 << 20
+let liveBytes = 0
+
+/** Keeps a trial from paying for the garbage of its preparation. A full GC each time would take too long. */
+function collectGarbage(): void {
+  const usedBytes = (): number => getHeapStatistics().used_heap_size
+  gc({ type: 'minor' })
+  if (usedBytes() < liveBytes + MAX_GARBAGE_BYTES) return
+  gc({ type: 'major' })
+  liveBytes = usedBytes()
+}
+
+const meter = new CpuMeter()
 
 /** Counts the CPU time of this process and of all that it has started, such as the node. */
 function timer(site: Site, run: Run): Timer {
   return async (n) => {
     let totalMs = 0
     const timed: Trial['timed'] = async (work, times = 1) => {
-      collectGarbage({ type: 'minor' })
-      const beforeMs = treeCpuMs(process.pid)
+      collectGarbage()
+      const beforeMs = meter.readMs()
       for (let left = times - 1; left > 0; left--) await work()
       const result = await work()
-      totalMs += (treeCpuMs(process.pid) - beforeMs) / times
+      totalMs += (meter.readMs() - beforeMs) / times
       return result
     }
     await using _ = { [Symbol.asyncDispose]: () => site.endTrial() }
@@ -74,8 +87,8 @@ for (const suite of [CLIENT, ADMIN, LOGS, TIERS, SCHEMAS, COMMANDS, CONSOLE, CON
       }
       const cost = await measure({ items, rounds, own, peer })
       const [us, growth, ratio] = [cost.largeUs, cost.growth, cost.largeUs / cost.peerUs].map(formatNumber)
-      options.say(`${titleOf(chosen)}: ${us} µs, growth ${growth}, ${ratio} times the peer`)
-      costs.push({ ...chosen, ...cost, items })
+      options.say(`${titleOf(chosen)}: N = ${cost.items}, ${us} µs, growth ${growth}, ${ratio} times the peer`)
+      costs.push({ ...chosen, ...cost })
       if (isSuperlinear(cost)) failures.push(`${titleOf(chosen)}: ${growth} times the CPU time per item at 10 N`)
     } catch (error) {
       failures.push(`${titleOf(chosen)}: ${inspect(error)}`)

@@ -46,6 +46,13 @@ export function orders(n: number): Order[] {
   })
 }
 
+/** How many distinct orders stay in memory. With all of them, each GC would cost more at 10 N, and look like growth. */
+export const SAMPLES = 5_000
+
+export function cycle<T>(n: number, samples: readonly T[]): T[] {
+  return Array.from({ length: n }, (_, at) => samples[at % samples.length] as T)
+}
+
 /** Returns the orders as JSON, with the customer as the key. */
 export function orderRecords(n: number): Input[] {
   return orders(n).map((order) => ({ key: order.customer.id, value: JSON.stringify(order) }))

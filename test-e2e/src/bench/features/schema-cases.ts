@@ -8,7 +8,7 @@ import { Ajv } from 'ajv'
 import avsc from 'avsc'
 import protobuf from 'protobufjs'
 import type { Case, Peer, Run, Suite } from './case.ts'
-import { AVRO, JSON_SCHEMA, type Order, orders, PROTOBUF } from './orders.ts'
+import { AVRO, cycle, JSON_SCHEMA, type Order, orders, PROTOBUF, SAMPLES } from './orders.ts'
 import { type Site, write } from './site.ts'
 
 export interface Codec {
@@ -75,28 +75,22 @@ export async function openCodec(site: Site, language: Language, topic: string): 
 }
 
 type Open = (site: Site) => Promise<Codec> | Codec
-/** The serializers go through this many orders again and again, which keeps the heap the same at every size. */
-const SAMPLES = 2_000
-
-/** Calls `isDone` with `n` of the inputs, and returns how often it was true. */
-function repeat<T>(n: number, inputs: readonly T[], isDone: (input: T) => boolean): number {
-  let done = 0
-  for (let at = 0; at < n; at++) if (isDone(inputs[at % inputs.length] as T)) done++
-  return done
-}
 
 function encoding(open: Open): Run {
   return async ({ site, n, timed }) => {
-    const [codec, values] = [await open(site), orders(SAMPLES)]
-    return timed(() => repeat(n, values, (value) => codec.encode(value).length > 50))
+    const [codec, values] = [await open(site), cycle(n, orders(SAMPLES))]
+    return timed(() => values.filter((value) => codec.encode(value).length > 50).length)
   }
 }
 
 function decoding(open: Open, change = (order: Order): Order => order): Run {
   return async ({ site, n, timed }) => {
     const codec = await open(site)
-    const inputs = orders(SAMPLES).map((order) => codec.encode(change(order)))
-    return timed(() => repeat(n, inputs, (bytes) => (codec.decode(bytes) as Order).items.length > 0))
+    const inputs = cycle(
+      n,
+      orders(SAMPLES).map((order) => codec.encode(change(order))),
+    )
+    return timed(() => inputs.filter((bytes) => (codec.decode(bytes) as Order).items.length > 0).length)
   }
 }
 
@@ -112,8 +106,9 @@ function validationCase(language: Language): Case {
     async ({ site, n, timed }) => {
       const topic = await site.topic([], { configs })
       const codec = await openCodec(site, language, topic)
-      const records = site.shared(`${language.name} ${n}`, () =>
-        orders(n).map((order) => ({ value: codec.encode(order) })),
+      const records = cycle(
+        n,
+        orders(SAMPLES).map((order) => ({ value: codec.encode(order) })),
       )
       await timed(() => write(site.client, topic, records))
       return site.end(topic)

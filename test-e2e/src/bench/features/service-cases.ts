@@ -6,7 +6,7 @@ import { freePorts } from '@millrace/testing'
 import { MAIN } from '../../harness/cluster/node-program.ts'
 import { ScratchServer } from '../../harness/scratch-server.ts'
 import type { Peer, Run, Suite, Trial } from './case.ts'
-import { FIRST_ID, type Order, paymentRecords } from './orders.ts'
+import { FIRST_ID, type Order, orderRecords, paymentRecords } from './orders.ts'
 import { kcatConsuming, kcatProducing, kcatRead, keyedLines } from './peers.ts'
 import { finished, linesOf, type Site } from './site.ts'
 
@@ -45,7 +45,7 @@ function startConsole(site: Site): Promise<string> {
 }
 
 const search: Run = async ({ site, n, timed }) => {
-  const [url, topic] = [await startConsole(site), await site.topic(site.records(n))]
+  const [url, topic] = [await startConsole(site), await site.topic(orderRecords(n))]
   await finished('the topic', () => request(`${url}/topics/${topic}`).then(Boolean))
   const address = `${url}/topics/${topic}?filter=${encodeURIComponent(`value.id = ${FIRST_ID}`)}`
   let page = { search: { isDone: false, readRecords: 0 }, found: [] }

@@ -11,7 +11,7 @@ import { until } from '../../harness/cluster/cluster-view.ts'
 import { FEW_INTERNAL_PARTITIONS, replicatedOn, startCluster } from '../../harness/cluster/local-cluster.ts'
 import { millraceFrom } from '../../harness/cluster/node-program.ts'
 import { sum } from '../../harness/report/statistics.ts'
-import { type Input, orderRecords } from './orders.ts'
+import { cycle, type Input, orderRecords, SAMPLES } from './orders.ts'
 
 export const PARTITIONS = 3
 const ROOT = join(import.meta.dirname, '../../../..')
@@ -107,8 +107,12 @@ export class Site implements AsyncDisposable {
     return this.shared(`topic ${make.name} ${label} ${n}`, () => this.#filled(make(n), {}))
   }
 
+  /** Returns `n` records, among which the same orders recur. */
   records(n: number): readonly Input[] {
-    return this.shared(`records ${n}`, () => orderRecords(n))
+    return cycle(
+      n,
+      this.shared('records', () => orderRecords(SAMPLES)),
+    )
   }
 
   /** Returns the number of offsets that a topic has used. */

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { createClient } from '@millrace/client'
 import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import type { Run, Suite } from './case.ts'
+import { orderRecords } from './orders.ts'
 import { KCAT_COPYING } from './peers.ts'
 import { finished, NODE, type Site, write } from './site.ts'
 
@@ -19,7 +20,7 @@ function roll(site: Site, topic: string): Promise<void> {
 }
 
 const compaction: Run = async ({ site, n, timed }) => {
-  const records = site.records(n)
+  const records = orderRecords(n)
   const topic = await site.topic(records, { partitions: 1, configs: SMALL_SEGMENTS })
   await roll(site, topic)
   const keys = new Set(records.map(({ key }) => key)).size + 1
@@ -58,7 +59,7 @@ const backup: Run = async ({ site, n, timed }) => {
 }
 
 const erasure: Run = async ({ site, n, timed }) => {
-  const records = site.records(n)
+  const records = orderRecords(n)
   const keys = [...new Set(records.map(({ key }) => key))].filter((key) => key.endsWith('07') || key === 'c-0')
   const topic = await site.topic(records)
   const { admin } = site.client

@@ -8,9 +8,6 @@ export const hasProc = existsSync('/proc/self/status')
 /** A JVM counts as warm while its JIT compilers use at most this share of its CPU time. */
 export const WARM_SHARE = 0.05
 
-/** Where the CPU times of a process, and of its children that have ended, are among the fields of `stat`. */
-const [OF_PROCESS, OF_CHILDREN] = [11, 13]
-
 /** Resident memory in bytes. */
 export function residentBytes(pid: number): number {
   return Number(/VmRSS:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) * 1024
@@ -31,24 +28,6 @@ export function cpuMs(pid: number): number {
   return parseCpuMs(readFileSync(`/proc/${pid}/stat`, 'utf8'))
 }
 
-/** The CPU time of a process and of all its descendants, also those that have ended, in milliseconds. */
-export function treeCpuMs(pid: number): number {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    const read = (thread: string | number, file: string): string =>
-      readFileSync(`/proc/${pid}/task/${thread}/${file}`, 'utf8')
-    // The scheduler counts nanoseconds instead of hundredths of a second, but forgets the threads that have ended.
-    const threadsMs = sum(readdirSync(`/proc/${pid}/task`).map((thread) => parseInt(read(thread, 'schedstat')) / 1e6))
-    const children = read(pid, 'children').match(/\d+/g) ?? []
-    return (
-      Math.max(threadsMs, parseCpuMs(stat)) + parseCpuMs(stat, OF_CHILDREN) + sum(children.map(Number).map(treeCpuMs))
-    )
-  } catch {
-    // A thread or the process has ended since the listing.
-    return existsSync(`/proc/${pid}/schedstat`) && existsSync(`/proc/${pid}/task/${pid}/children`) ? treeCpuMs(pid) : 0
-  }
-}
-
 /** The CPU time of the JIT compiler threads of a JVM, in milliseconds; 0 for other processes. */
 export function compilerCpuMs(pid: number): number {
   return sum([...compilerThreads(pid).values()])
@@ -67,8 +46,8 @@ export function compilerThreads(pid: number): ReadonlyMap<string, number> {
   return threads
 }
 
-function parseCpuMs(stat: string, at = OF_PROCESS): number {
+function parseCpuMs(stat: string): number {
   const fields = stat.split(') ')[1]?.split(' ') ?? []
   // User and system time, in hundredths of a second.
-  return (Number(fields[at]) + Number(fields[at + 1])) * 10
+  return (Number(fields[11]) + Number(fields[12])) * 10
 }
