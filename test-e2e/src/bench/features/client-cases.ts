@@ -116,11 +116,11 @@ const exactlyOnce: Run = async ({ site, n, timed }) => {
 const commits: Run = async ({ site, n, timed }) => {
   const options = inGroup(site, await site.input(n))
   await using consumer = site.client.consumer(options)
-  return timed(async () => {
+  return await timed(async () => {
     let seen = 0
     for await (const { topic, partition, offset } of consumer) {
       await consumer.commit([{ topic, partition, offset: offset + 1 }])
-      if (++seen === n) return site.committed(options.group)
+      if (++seen === n) return await site.committed(options.group)
     }
     return seen
   })
