@@ -40,7 +40,14 @@ it.skipIf(whyNoMemoryCgroup() !== null || !hasKcat).each([
     const read = await Promise.all(Array.from({ length: readers }, () => kcat('-C', '-e', '-q', '-f', '%S ')))
 
     expect(new Set(read)).toEqual(new Set([`${bytes} `.repeat(3)]))
+    const work = (group: string) =>
+      new Promise<number | undefined>((resolve, reject) => {
+        const queue = client.queue({ group, topics: ['large'] })
+        queue.run(({ value }) => resolve(value?.length)).catch(reject)
+      })
+    const delivered = await Promise.all(Array.from({ length: readers }, (_, group) => work(`queue-${group}`)))
+    expect(new Set(delivered)).toEqual(new Set([bytes]))
     expect(cgroups.map(({ oomKills }) => oomKills)).toEqual(cgroups.map(() => 0))
-    console.log(`peak memory: ${cgroups.map(({ peakBytes }) => Math.round(peakBytes / MIB)).join(', ')} MiB`)
+    process.stdout.write(`peak memory: ${cgroups.map(({ peakBytes }) => Math.round(peakBytes / MIB)).join(', ')} MiB\n`)
   },
 )

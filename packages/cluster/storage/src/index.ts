@@ -49,3 +49,4 @@ export {
   type ErasureRule,
 } from './erasure/eraser.ts'
 export type { ErasedTopic } from './erasure/types.ts'
+export { UNPOOLED_MEMORY } from './segment/tail-cache.ts'

@@ -227,7 +227,8 @@ export class Dispatcher implements WriterOwner {
   private read(): void {
     const from = this.machine.nextOffset
     this.isReading = true
-    this.slices.read(this.machine, this.settings.isolation, (error) => {
+    const options = { isolation: this.settings.isolation, admit: this.fetches[0]?.limits.admit }
+    this.slices.read(this.machine, options, (error) => {
       // Check the replica's current state before reporting a read error. We do not report the error if retention has
       // just deleted the records or the replica has gone out of service.
       const isValid = !this.isEnded && this.refresh() === ErrorCode.NONE

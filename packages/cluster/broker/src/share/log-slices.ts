@@ -1,4 +1,4 @@
-import { type Done, ErrorCode, concatBytes, LIMITS } from '@millrace/base'
+import { type Done, ErrorCode, concatBytes, LIMITS, type ReadMemory } from '@millrace/base'
 import {
   baseOffset,
   batchBytes,
@@ -9,6 +9,7 @@ import {
   recordCount,
 } from '@millrace/records'
 import type { DeliveryMachine, LogBatch } from '@millrace/share'
+import { UNPOOLED_MEMORY } from '@millrace/storage'
 import type { AbortedRange } from '@millrace/tiering'
 import type { Replica, ReplicaSlice } from '../types.ts'
 
@@ -25,6 +26,11 @@ export interface Slice {
   readonly nextOffset: number
   readonly bytes: Uint8Array
   readonly batches: readonly SliceBatch[]
+}
+
+interface ReadOptions {
+  readonly isolation: 0 | 1
+  readonly admit: ReadMemory['admit']
 }
 
 type Kind = 'new' | 'again'
@@ -82,7 +88,7 @@ export class LogSlices {
   }
 
   /** Reads from the state machine's next offset. Calls `done` once, possibly synchronously. */
-  read(machine: DeliveryMachine, isolation: 0 | 1, done: (error: ErrorCode) => void): void {
+  read(machine: DeliveryMachine, { isolation, admit }: ReadOptions, done: (error: ErrorCode) => void): void {
     const { generation } = this
     const { revision } = this.replica
     const from = machine.nextOffset
@@ -94,7 +100,8 @@ export class LogSlices {
       done(ErrorCode.NONE)
     }
     const maxBytes = kind === 'new' ? LIMITS.shareReadBytes : LIMITS.shareRereadBytes
-    const read = this.replica.read(from, { maxBytes, currentLeaderEpoch: -1, isolation }, ended)
+    const memory = admit === undefined ? UNPOOLED_MEMORY : { ...UNPOOLED_MEMORY, admit }
+    const read = this.replica.read(from, { maxBytes, currentLeaderEpoch: -1, isolation, memory }, ended)
     if (read !== null) ended(null, read)
   }
 

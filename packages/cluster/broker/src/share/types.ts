@@ -1,8 +1,8 @@
-import { ErrorCode, type Uuid } from '@millrace/base'
+import { ErrorCode, type ReadMemory, type Uuid } from '@millrace/base'
 import type {
   Acknowledgement,
   AcquiredRange,
-  AcquireLimits,
+  AcquireLimits as SelectionLimits,
   DeliveryTally,
   SharePartitionKey,
   ShareState,
@@ -12,12 +12,16 @@ import type {
 export type {
   Acknowledgement,
   AcquiredRange,
-  AcquireLimits,
   SharePartitionKey,
   ShareState,
   StateBatch,
   UndeliverableRecords,
 } from '@millrace/share'
+
+export interface AcquireLimits extends SelectionLimits {
+  /** Decides when a batch above the size limit may be read for this fetch. */
+  readonly admit?: ReadMemory['admit']
+}
 
 /** A share partition's state, with the leader epoch in which it is written. That is -1 if no leader has written it. */
 export interface StoredShareState extends ShareState {

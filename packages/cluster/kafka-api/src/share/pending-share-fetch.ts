@@ -1,7 +1,7 @@
 import { ErrorCode, LIMITS } from '@millrace/base'
 import type { Acquired, AcquiredRange, ShareReader } from '@millrace/broker'
 import type { Exchange } from '../connections/exchange.ts'
-import { maxResponseBytes } from '../fetch/fetch-memory.ts'
+import { FetchMemory, maxResponseBytes } from '../fetch/fetch-memory.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 import { Deadline } from '../timing-wheel.ts'
 import { clientError } from './share-response.ts'
@@ -46,6 +46,7 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
   private readonly limits: ShareFetchLimits
   /** The partitions that may have records. */
   private readonly candidates: Set<SessionPartition>
+  private readonly admit: FetchMemory['admit']
   private state: State = 'new'
   private records = 0
   private maxBytes = 0
@@ -64,6 +65,8 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
     this.limits = limits
     this.mayWait = limits.maxWaitMs > 0
     this.candidates = new Set(session.fetched)
+    const memory = (exchange.memory = new FetchMemory(deps.buffers))
+    this.admit = (bytes, done) => memory.admit(bytes, done)
     exchange.onDisconnect = () => this.abort()
     session.currentFetch = this
   }
@@ -179,13 +182,13 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
    * fetch.
    */
   private acquireFrom(partition: SessionPartition, reader: ShareReader): boolean {
-    const { limits } = this
+    const { limits, admit } = this
     const maxBytes = Math.min(this.maxBytes - this.bytes, LIMITS.fetchPieceBytes)
     const maxRecords = limits.maxRecords - this.records
     let isLate = false
     let isDone = false
     this.charge(this.bytes + maxBytes)
-    reader.acquire({ ...limits, maxRecords, maxBytes, hasOtherRecords: this.records > 0 }, (acquired) => {
+    reader.acquire({ ...limits, maxRecords, maxBytes, admit, hasOtherRecords: this.records > 0 }, (acquired) => {
       isDone = true
       this.add(partition, acquired)
       if (isLate && this.state !== 'ended') this.exchange.connection.guard(() => this.acquireNext())

@@ -431,7 +431,7 @@ function toSlice(
   const used = found.to - found.from
   // If the result is only a small part of the read buffer, copy it. A view would keep the whole buffer in memory until
   // the response is sent.
-  const copied = memory === UNPOOLED_MEMORY && used * 4 < bytes.length
+  const copied = memory.take === UNPOOLED_MEMORY.take && used * 4 < bytes.length
   const part = bytes.subarray(found.from, found.to)
   return { parts: [copied ? new Uint8Array(part) : part], bytes: used, nextOffset: found.nextOffset }
 }
