@@ -62,7 +62,8 @@ measure(async (load, { bootstrap }) => {
 
   return {
     producer: async (topic, aim) => {
-      const lingerMs = aim === 'latency' ? 0 : 5
+      // With the default of 5 ms, the limit on unacknowledged records would leave this client idle.
+      const lingerMs = aim === 'latency' ? 0 : 1
       const options = { acks: -1, 'enable.idempotence': true, 'linger.ms': lingerMs, dr_cb: true }
       const producer = await connected(new Producer({ ...servers, ...options }))
       producer.on('delivery-report', (error: Error | null, { opaque }: Report) => opaque.acknowledged(error))
