@@ -116,6 +116,7 @@ class ProcessSocket implements ClientSocket {
   }
 
   write(parts: readonly Uint8Array[], written?: (error?: Error | null) => void): void {
+    if (parts.length === 1) return void this.socket.write(parts[0], written)
     this.socket.cork()
     for (const [at, part] of parts.entries()) this.socket.write(part, at === parts.length - 1 ? written : undefined)
     this.socket.uncork()

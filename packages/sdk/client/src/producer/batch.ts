@@ -177,27 +177,18 @@ export class ProducerBatch {
 
   /** Encodes the batch once, and returns the same bytes on every call. Slow codecs run on the thread pool. */
   async seal(world: Pick<ClientWorld, 'compress'>, codec: Codec, level: number | undefined): Promise<Uint8Array> {
-    this.encoded ??= await this.encode(world, codec, level)
-    return this.encoded
+    if (this.encoded !== null) return this.encoded
+    const { buffer, numbers } = this
+    if (codec === 'none') return (this.encoded = buffer.uncompressedBatch(numbers))
+    const isFast = codec === 'lz4' || codec === 'snappy'
+    const compressed = isFast ? compress(codec, buffer.section) : await world.compress(codec, buffer.section, level)
+    return (this.encoded = buffer.compressedBatch(codec, compressed, numbers))
   }
 
   /** Clears the sequence numbers. Once renumbered, the batch is a different batch to the broker. */
   resetSequence(): void {
     this.numbers = null
     this.encoded = null
-  }
-
-  private async encode(
-    world: Pick<ClientWorld, 'compress'>,
-    codec: Codec,
-    level: number | undefined,
-  ): Promise<Uint8Array> {
-    const { numbers } = this
-    if (codec === 'none') return this.buffer.uncompressedBatch(numbers)
-    const { section } = this.buffer
-    if (codec === 'lz4' || codec === 'snappy')
-      return this.buffer.compressedBatch(codec, compress(codec, section), numbers)
-    return this.buffer.compressedBatch(codec, await world.compress(codec, section, level), numbers)
   }
 
   /** Reports the offset of each record. */

@@ -42,7 +42,8 @@ export const UNCONVERTED: OutcomeFormat<readonly SentRecord[]> = {
 
 /** Settles the promise of a `sendAll` when all its records have completed. */
 export class AllOutcomes<T> extends Outcome<T> implements Waiter {
-  private readonly outcomes: (SentRecord | Error)[]
+  /** Created at the first outcome, so that the list of a small call dies young. */
+  private outcomes: (SentRecord | Error)[] | null = null
   private readonly format: OutcomeFormat<T>
   private readonly onFailure: ((error: Error, index: number) => void) | undefined
   private left: number
@@ -50,8 +51,6 @@ export class AllOutcomes<T> extends Outcome<T> implements Waiter {
 
   constructor(count: number, format: OutcomeFormat<T>, onFailure?: (error: Error, index: number) => void) {
     super()
-    // oxlint-disable-next-line unicorn/no-new-array -- the other ways to set a length are many times slower
-    this.outcomes = new Array<SentRecord | Error>(count)
     this.left = count
     this.format = format
     this.onFailure = onFailure
@@ -59,21 +58,22 @@ export class AllOutcomes<T> extends Outcome<T> implements Waiter {
   }
 
   sent(index: number, record: SentRecord): void {
-    this.outcomes[index] = record
-    this.settleOne()
+    this.settleOne(index, record)
   }
 
   failed(index: number, error: Error): void {
-    this.outcomes[index] = error
     this.failures++
     this.onFailure?.(error, index)
-    this.settleOne()
+    this.settleOne(index, error)
   }
 
-  private settleOne(): void {
+  private settleOne(index: number, outcome: SentRecord | Error): void {
+    // oxlint-disable-next-line unicorn/no-new-array -- the other ways to set a length are many times slower
+    const outcomes = (this.outcomes ??= new Array<SentRecord | Error>(this.left))
+    outcomes[index] = outcome
     if (--this.left > 0) return
-    if (this.failures === 0) this.resolve(this.format.result(this.outcomes as SentRecord[]))
-    else this.reject(this.format.error(new SendAllError(this.outcomes)))
+    if (this.failures === 0) this.resolve(this.format.result(outcomes as SentRecord[]))
+    else this.reject(this.format.error(new SendAllError(outcomes)))
   }
 }
 

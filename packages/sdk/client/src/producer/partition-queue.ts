@@ -27,7 +27,7 @@ const MAX_BATCH_AGE_MS = 1_000
  * `lingerMs` of 0, a batch does not wait for the previous batch's response, because it would hardly grow meanwhile.
  */
 const SPARSE_INTERVAL_MS = 5
-const FIRST_CAPACITY_BYTES = 4_096
+const FIRST_CAPACITY_BYTES = 1_024
 /** A batch gets room for this multiple of the last batch's size, because outgrowing its buffer costs a copy. */
 const HEADROOM = 1.25
 

@@ -85,11 +85,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   private closed: Promise<void> | null = null
   /** A copy of `signal.aborted`, which is too slow to read for every record. */
   private ended = false
-  /**
-   * The monotonic and wall clock times that all records of the current `sendAll` call share. Reading both clocks for
-   * each record would take 10% of the call's time.
-   */
-  private moment: { readonly now: number; readonly date: number } | null = null
+  /** The monotonic and wall clock times of the last record. Reading both clocks takes a sixth of a small send's time. */
+  private moment = { now: 0, date: Number.NaN }
+  /** Whether `sendAll` is accepting its records, which all share one `moment`. */
+  private isInSendAll = false
 
   constructor(cluster: Cluster, options: ProducerOptions<K, V> = {}, whenClosed: () => void = () => undefined) {
     requireCluster(cluster, 'client.producer()')
@@ -367,14 +366,15 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     accept: Accept<K, V>,
   ): Promise<T> {
     const { length } = records
-    if (length > 1) this.moment = { now: this.world.now(), date: this.world.wallMs() }
+    this.readClocks()
+    this.isInSendAll = true
     try {
       for (let at = 0; at < length; at++) accept(records[at] as ProducerRecord<K, V>, outcomes, at)
       return outcomes.promise
     } catch (error) {
       return Promise.reject(error)
     } finally {
-      this.moment = null
+      this.isInSendAll = false
     }
   }
 
@@ -453,8 +453,8 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       waiter.failed(index, sendError(error as Error, false))
       return null
     }
-    const now = this.moment?.now ?? this.world.now()
-    const date = this.moment?.date ?? this.world.wallMs()
+    if (!this.isInSendAll) this.readClocks()
+    const { now, date } = this.moment
     const deadline = now + this.settings.deliveryTimeoutMs
     const { epoch } = this.flushes
     const encoding = encoded instanceof Promise ? encoded : null
@@ -464,6 +464,12 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     const accepted = { record: known, waiter, index, epoch, date, deadline, track, delivery }
     this.intake.add(accepted, now, encoding)
     return accepted
+  }
+
+  /** Updates `moment`. Sends share the monotonic time within one millisecond of one turn of the event loop. */
+  private readClocks(): void {
+    const date = this.world.wallMs()
+    if (date !== this.moment.date || !this.sender.sendsInThisTurn) this.moment = { now: this.world.now(), date }
   }
 
   /** Encodes a record with the producer's formats. See `send` for the errors. */

@@ -104,6 +104,11 @@ export class ProducerSender {
     })
   }
 
+  /** Whether batches will be sent at the end of this turn of the event loop. */
+  get sendsInThisTurn(): boolean {
+    return this.immediate !== null
+  }
+
   get bufferedBytes(): number {
     return this.buffered
   }

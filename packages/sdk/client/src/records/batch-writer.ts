@@ -44,7 +44,8 @@ export class RecordBuffer {
   private readonly fields: (Data | null)[] = []
 
   constructor(capacity: number) {
-    this.bytes = Buffer.allocUnsafeSlow(Math.max(capacity, 2 * BATCH_HEADER_BYTES))
+    // A small buffer comes from Node's pool, which saves a lone record an allocation outside the heap.
+    this.bytes = Buffer.allocUnsafe(Math.max(capacity, 2 * BATCH_HEADER_BYTES))
   }
 
   get count(): number {

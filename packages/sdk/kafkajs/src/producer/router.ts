@@ -58,7 +58,7 @@ export class Router {
    * step, none is passed on. Never throws: it rejects with the error that the application is to see.
    */
   route(send: Send): Promise<RecordMetadata[]> {
-    if (send.before !== undefined || !this.hasFreshMetadata(send.batch)) return this.routeLater(send)
+    if (send.before !== undefined || !this.hasFreshMetadata(send.batch)) return this.routeLater(snapshot(send))
     try {
       return send.writer.write(this.toRecords(send.batch), send.options)
     } catch (error) {
@@ -89,8 +89,7 @@ export class Router {
     return true
   }
 
-  private async routeLater({ batch: given, writer, options, before }: Send): Promise<RecordMetadata[]> {
-    const batch = given.map(snapshot)
+  private async routeLater({ batch, writer, options, before }: Send): Promise<RecordMetadata[]> {
     const earlier = batch.flatMap(({ topic }) => this.waiting.get(topic) ?? [])
     const lookups = Promise.all(batch.map(({ topic }) => this.waitForMetadata(topic)))
     const turn = Promise.withResolvers<void>()
@@ -157,8 +156,10 @@ export class Router {
 }
 
 /**
- * Copies a topic's entry and its `messages` array, because the application may reuse both as soon as `send` returns.
+ * Copies a send that has to wait, because the application may reuse its entries and arrays as soon as `send` returns.
+ * The originals must not be kept either. If those of the first sends survive a garbage collection, V8 allocates those
+ * of all later sends in the old generation, which makes each send a third more expensive.
  */
-function snapshot({ topic, messages }: TopicMessages): TopicMessages {
-  return { topic, messages: [...messages] }
+function snapshot({ batch, writer, options, before }: Send): Send {
+  return { batch: batch.map(({ topic, messages }) => ({ topic, messages: [...messages] })), writer, options, before }
 }
