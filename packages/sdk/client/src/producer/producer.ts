@@ -35,6 +35,7 @@ import {
 import type { PartitionLog } from './partition-queue.ts'
 import { PartitionChooser } from './partitioner.ts'
 import { cancellationRecord, isScheduled, Scheduling } from './scheduling.ts'
+import { SendClock } from './send-clock.ts'
 import { ProducerSender } from './sender.ts'
 import { ProducerStream, type ProducerStreamOptions, STREAM_OPTIONS } from './stream.ts'
 import type { Transaction } from './transactions/transaction.ts'
@@ -60,7 +61,7 @@ type Accept<K, V> = (record: ProducerRecord<K, V>, waiter: Waiter, index: number
  * written twice unless `idempotent` is false.
  */
 export class Producer<K = Data, V = Data> implements AsyncDisposable {
-  private readonly world: ClientWorld
+  private readonly clock: SendClock
   private readonly settings: ProducerSettings
   private readonly flushes = new Flushes()
   private readonly sender: ProducerSender
@@ -85,15 +86,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   private closed: Promise<void> | null = null
   /** A copy of `signal.aborted`, which is too slow to read for every record. */
   private ended = false
-  /** The monotonic and wall clock times of the last record. Reading both clocks takes a sixth of a small send's time. */
-  private moment = { now: 0, date: Number.NaN }
-  /** Whether `sendAll` is accepting its records, which all share one `moment`. */
-  private isInSendAll = false
 
   constructor(cluster: Cluster, options: ProducerOptions<K, V> = {}, whenClosed: () => void = () => undefined) {
     requireCluster(cluster, 'client.producer()')
-    this.world = cluster.world
-    this.closeLimit = new CloseDeadline(this.world, (timeoutMs) => this.abandon(closeTimeoutText(timeoutMs)))
+    this.closeLimit = new CloseDeadline(cluster.world, (timeoutMs) => this.abandon(closeTimeoutText(timeoutMs)))
     this.settings = producerSettings(options)
     const { flushes, settings } = this
     const { key, value, partitioner = 'murmur2', onDelivery = null, mayWrite = () => true } = options
@@ -124,6 +120,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     })
     const chooser = new PartitionChooser(cluster.world, partitioner, sender)
     this.sender = sender
+    this.clock = new SendClock(cluster.world, sender)
     this.scheduling = new Scheduling({ cluster, chooser, signal, deliveryTimeoutMs: settings.deliveryTimeoutMs })
     this.intake = new ProducerIntake({
       cluster,
@@ -134,7 +131,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       bufferBytes: settings.bufferBytes,
       signal,
     })
-    this.transactions = transactional === null ? null : this.createTransactions(transactional)
+    this.transactions = transactional === null ? null : this.createTransactions(transactional, cluster.world)
     const name = transactionalId === undefined ? 'producer' : `producer ${transactionalId}`
     this.monitor = new HealthMonitor(cluster, { name, sample: () => this.sample(transactional) })
   }
@@ -319,10 +316,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     return { failure, notReady: this.closed === null ? null : 'closing', outage: outage ?? this.sender.outage }
   }
 
-  private createTransactions(id: TransactionalId): Transactions<K, V> {
+  private createTransactions(id: TransactionalId, world: ClientWorld): Transactions<K, V> {
     const { sender, intake } = this
     return new Transactions({
-      world: this.world,
+      world,
       id,
       records: {
         send: (record, options) => this.sendOne(record, options),
@@ -366,15 +363,14 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     accept: Accept<K, V>,
   ): Promise<T> {
     const { length } = records
-    this.readClocks()
-    this.isInSendAll = true
+    this.clock.hold()
     try {
       for (let at = 0; at < length; at++) accept(records[at] as ProducerRecord<K, V>, outcomes, at)
       return outcomes.promise
     } catch (error) {
       return Promise.reject(error)
     } finally {
-      this.isInSendAll = false
+      this.clock.release()
     }
   }
 
@@ -453,8 +449,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       waiter.failed(index, sendError(error as Error, false))
       return null
     }
-    if (!this.isInSendAll) this.readClocks()
-    const { now, date } = this.moment
+    const { now, date } = this.clock.read()
     const deadline = now + this.settings.deliveryTimeoutMs
     const { epoch } = this.flushes
     const encoding = encoded instanceof Promise ? encoded : null
@@ -464,12 +459,6 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     const accepted = { record: known, waiter, index, epoch, date, deadline, track, delivery }
     this.intake.add(accepted, now, encoding)
     return accepted
-  }
-
-  /** Updates `moment`. Sends share the monotonic time within one millisecond of one turn of the event loop. */
-  private readClocks(): void {
-    const date = this.world.wallMs()
-    if (date !== this.moment.date || !this.sender.sendsInThisTurn) this.moment = { now: this.world.now(), date }
   }
 
   /** Encodes a record with the producer's formats. See `send` for the errors. */

@@ -24,18 +24,16 @@ export async function runBatches<K, V>(
   { concurrency = 1, mark = 'auto', retry = { attempts: 1 }, onSkipped }: RunBatchesOptions,
   handler: BatchHandler<K, V>,
 ): Promise<void> {
-  const { world } = cluster
   const { counts } = cluster.options.telemetry
-  const retries = new BatchRetries(world, retry)
+  const retries = new BatchRetries(cluster.world, retry)
   const { maxBatchRecords } = fetchLoop.settings
-  const pace = maxBatchRecords === undefined ? new BatchPace(world, fetchLoop.scheduler) : null
+  const pace = maxBatchRecords === undefined ? new BatchPace(cluster.world, fetchLoop.scheduler) : null
   let running = 0
 
   /** Makes one attempt to handle a task. A rejection stops the consumer. */
   const attempt = async (task: Task): Promise<void> => {
     const { cursor, entry } = task
-    const { owner } = cursor
-    const { records } = entry
+    const [{ owner }, { records }] = [cursor, entry]
     const earlier = retries.begin(task)
     const failure = await deliver(task, { fetchLoop, decoder }, mark, handler).then(
       () => null,
@@ -69,10 +67,10 @@ export async function runBatches<K, V>(
       void delayRetry(fetchLoop, owner.cursor, delayMs)
     }
   }
-  const handle = async (task: Task): Promise<void> => {
+  const handle = (task: Task): Promise<void> => {
     const { records } = task.entry
     const isUnhandled = ({ offset }: { readonly offset: number }): boolean => offset >= task.cursor.queue.handled
-    await attempt(task).then(
+    return attempt(task).then(
       () => fetchLoop.end(task),
       (error: unknown) => fetchLoop.failed(task, error, records.filter(isUnhandled)),
     )
