@@ -16,8 +16,8 @@ function toBytes(value: Data | null): Uint8Array | null {
   return typeof value === 'string' ? Buffer.from(value) : value
 }
 
-it('encodes records as the brokers do, however small the buffer is at first', () => {
-  fc.assert(
+it('encodes records as the brokers do, however small the buffer is at first', async () => {
+  await fc.assert(
     fc.property(fc.array(record, { minLength: 1, maxLength: 4 }), fc.nat(400), (records, capacity) => {
       const buffer = new RecordBuffer(capacity)
       for (const content of records) buffer.append(content, content.timestamp)
