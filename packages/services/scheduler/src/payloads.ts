@@ -43,6 +43,14 @@ export class Payloads {
   /** The cached fetches, oldest first. */
   private readonly fetches: { readonly records: readonly BatchRecord[]; readonly bytes: number }[] = []
   private cachedBytes = 0
+  /** The offsets that the latest `read` has yet to return. */
+  private wanted = new Set<number>()
+  /**
+   * Copies of wanted records whose fetch was evicted. If delays vary, the due records are spread over more batches than
+   * the cache holds, and each would otherwise cost a fetch.
+   */
+  private readonly kept = new Map<number, BatchRecord>()
+  private keptBytes = 0
 
   constructor({ client, clock }: { readonly client: Client; readonly clock: ClientClock }, log: ScheduleLog) {
     this.log = log
@@ -58,12 +66,14 @@ export class Payloads {
     const records: WaitingRecord[] = []
     const deadline = this.clock.now() + CALL.ms
     let bytes = 0
+    this.want(entries)
     for (const { offset } of entries) {
-      if (!this.cached.has(offset)) {
+      if (!this.cached.has(offset) && !this.kept.has(offset)) {
         if (records.length > 0 && this.clock.now() > deadline) break
         await this.fetch(offset)
       }
-      const record = this.cached.get(offset)
+      const record = this.cached.get(offset) ?? this.kept.get(offset)
+      this.wanted.delete(offset)
       if (record === undefined || record.key === null)
         throw new StaleIndexError(`topic ${this.log.topic} no longer has offset ${offset}`)
       records.push(record as WaitingRecord)
@@ -74,11 +84,33 @@ export class Payloads {
   }
 
   clear(): void {
+    this.want([])
     this.evict(0)
   }
 
   close(): void {
     this.reader.close()
+  }
+
+  private want(entries: readonly IndexEntry[]): void {
+    this.wanted = new Set(entries.map(({ offset }) => offset))
+    for (const [offset, record] of this.kept) {
+      if (this.wanted.has(offset)) continue
+      this.kept.delete(offset)
+      this.keptBytes -= contentBytes(record)
+    }
+  }
+
+  /** Copies the record's bytes, because they would hold its whole batch in memory. */
+  private keepIfWanted(record: BatchRecord): void {
+    const { offset, key, value, headers } = record
+    if (!this.wanted.has(offset) || this.kept.has(offset)) return
+    const bytes = contentBytes(record)
+    if (this.keptBytes + bytes > CALL.bytes) return
+    const copy = (data: Uint8Array | null): Uint8Array | null => data && new Uint8Array(data)
+    const copies = headers.map((header) => ({ ...header, value: copy(header.value) }))
+    this.kept.set(offset, { ...record, key: copy(key), value: copy(value), headers: copies })
+    this.keptBytes += bytes
   }
 
   private async fetch(offset: number): Promise<void> {
@@ -100,6 +132,7 @@ export class Payloads {
   private evict(toBytes: number): void {
     while (this.cachedBytes > toBytes) {
       const { records, bytes } = this.fetches.shift() as (typeof this.fetches)[number]
+      for (const record of records) this.keepIfWanted(record)
       // If a later fetch has cached the same offset again, keep that newer copy.
       for (const record of records) if (this.cached.get(record.offset) === record) this.cached.delete(record.offset)
       this.cachedBytes -= bytes
