@@ -189,6 +189,6 @@ export const CLIENT: Suite = {
       run: eachMessage(Replacement),
       peer: byKafkaJs(eachMessage),
     },
-    { name: 'test cluster, write and read', via: 'library', items: 5_000, run: testCluster, peer: KCAT_COPYING },
+    { name: 'test cluster, write and read', via: 'library', items: 15_000, run: testCluster, peer: KCAT_COPYING },
   ],
 }
