@@ -64,6 +64,7 @@ async function measureOnce({ items, rounds, own, peer }: Plan): Promise<Cost> {
     }
     best.peerBase = Math.min(best.peerBase, await peer(base))
     best.peerLarge = Math.min(best.peerLarge, await peer(large))
+    best.peerBase = Math.min(best.peerBase, await peer(base))
   }
   const smallUs = (best.small - best.base) / (items - base)
   const largeUs = (best.large - best.base) / (large - base)
