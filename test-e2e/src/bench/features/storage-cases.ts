@@ -82,7 +82,7 @@ export const TIERS: Suite = {
     'backup.interval.ms=3600000',
   ],
   cases: [
-    { name: 'backup and restore of a topic', via: 'library', items: 10_000, run: backup, peer: KCAT_COPYING },
+    { name: 'backup and restore of a topic', via: 'library', items: 30_000, run: backup, peer: KCAT_COPYING },
     { name: 'tiering, upload and read', via: 'library', items: 10_000, run: tiering, peer: KCAT_COPYING },
   ],
 }
@@ -113,8 +113,8 @@ export const LOGS: Suite = {
     return [...PROMPT, `migration.source.config=${source.file}`]
   },
   cases: [
-    { name: 'compaction', via: 'library', items: 10_000, run: compaction, peer: KCAT_COPYING },
-    { name: 'erasure', via: 'library', items: 10_000, run: erasure, peer: KCAT_COPYING },
-    { name: 'migration', via: 'CLI', items: 10_000, run: migration, peer: KCAT_COPYING },
+    { name: 'compaction', via: 'library', items: 20_000, run: compaction, peer: KCAT_COPYING },
+    { name: 'erasure', via: 'library', items: 20_000, run: erasure, peer: KCAT_COPYING },
+    { name: 'migration', via: 'CLI', items: 20_000, run: migration, peer: KCAT_COPYING },
   ],
 }
