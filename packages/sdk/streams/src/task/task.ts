@@ -124,11 +124,12 @@ export class Task {
     this.redeliveries = new Redeliveries(options, { errors, forwarders, receivers, stores, read: this.read.bind(this) })
   }
 
-  /** Picks the record to process next. `heads` holds the next record of each topic that has one. */
-  first(heads: readonly ConsumedRecord[]): ConsumedRecord | undefined {
+  /** Picks the record to process next. `heads` holds the next record of each topic that has one and is not `held`. */
+  first(heads: readonly ConsumedRecord[], held?: readonly string[]): ConsumedRecord | undefined {
     // The end of another task's batch shows nothing about the next record of its topic.
     for (const head of heads) if (isForeign(head)) return head
-    if (this.sources.length > 1) for (const source of this.sources) source.noteEnd(heads, this.clock)
+    if (this.sources.length > 1)
+      for (const source of this.sources) if (!held?.includes(source.node.topic)) source.noteEnd(heads, this.clock)
     return heads.length > 1 ? firstRecord(this.ordering, heads, this.clock.realTime) : heads[0]
   }
 

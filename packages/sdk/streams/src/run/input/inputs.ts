@@ -28,6 +28,8 @@ export interface InputsDeps extends OutageWatchDeps {
   readonly isJoinable?: ReadonlyMap<string, (time: number) => boolean>
 }
 
+const NONE: readonly string[] = []
+
 /** The partitions that a task reads of one topic. */
 interface TopicInputs {
   readonly start: InputPosition
@@ -40,6 +42,11 @@ interface TopicInputs {
  * A record therefore waits until the other partitions are fetched as far as they reached when it was written.
  */
 export class Inputs implements Disposable {
+  /**
+   * The topics that the last call of `heads` has left out. While a record waits for a foreign-key join, only the topics
+   * that feed such a join go on, so that the record sees no later rows of the others.
+   */
+  held = NONE
   private readonly deps: InputsDeps
   private readonly topics: readonly TopicInputs[]
   private readonly all: readonly Input[]
@@ -111,20 +118,26 @@ export class Inputs implements Disposable {
     const only = this.all.length === 1 ? this.all[0]?.head : undefined
     if (only !== undefined) return [only]
     const heads: ConsumedRecord[] = []
+    const { isJoinable } = this.deps
     let writtenBy = -Infinity
+    this.held = NONE
     for (const { inputs, order } of this.topics) {
       const head = order === undefined ? inputs[0]?.head : order.first(this.deps.world.wallMs())
       if (head === undefined) continue
       // The records of other tasks go first, and keep arriving, so the task's own backlog must not wait for each. They
       // only move the watermark, which the partition with the oldest unread record holds back.
       const time = isForeign(head) ? Math.min(...inputs.map((input) => input.writtenBy)) : this.inputOf(head).writtenBy
-      if (!isForeign(head) && this.deps.isJoinable?.get(head.topic)?.(time) === false) continue
+      if (!isForeign(head) && isJoinable?.get(head.topic)?.(time) === false) {
+        this.held = [...isJoinable.keys()]
+        continue
+      }
       const canWait = order?.hasOwn === false && !inputs.some(({ isFull }) => isFull)
       if (canWait && !this.haveRead(time, [head])) continue
       heads.push(head)
       writtenBy = Math.max(writtenBy, time)
     }
-    return heads.length === 0 || this.haveRead(writtenBy, heads) ? heads : []
+    const free = this.held === NONE ? heads : heads.filter((head) => isForeign(head) || !this.held.includes(head.topic))
+    return free.length === 0 || this.haveRead(writtenBy, free) ? free : []
   }
 
   /** Consumes one of the `heads`. */

@@ -59,8 +59,8 @@ export function awaitedSources({ nodes, parts }: Topology, subTopology: SubTopol
 
 /**
  * For each topic that is joined with the result of a foreign-key join, returns all sources that the result's rows pass,
- * in topological order. They include the task's own, so the task must read on while only this topic waits. A topic that
- * feeds such a result is left out, because it could wait for itself.
+ * in topological order. They include the task's own, so the task must read these while this topic waits. A topic that
+ * feeds such a result is left out, because it could wait for itself. The task's other topics get no sources.
  */
 export function foreignKeySources({ nodes, parts }: Topology, subTopology: SubTopology): Map<string, SourceNode[]> {
   const joinsIn = (part: SubTopology): JoinSides[] => {
@@ -77,8 +77,9 @@ export function foreignKeySources({ nodes, parts }: Topology, subTopology: SubTo
   const joins = joinsIn(subTopology)
   if (joins.length === 0) return new Map()
   const feeding = topicsOf(upstreamOf(parts.flatMap(joinsIn)))
-  const waiting = topicsOf(joins.flatMap(({ streams }) => streams)).filter((topic) => !feeding.includes(topic))
-  return new Map(waiting.map((topic) => [topic, upstreamOf(joins)]))
+  const joined = topicsOf(joins.flatMap(({ streams }) => streams))
+  const waiting = topicsOf(subTopology.sources).filter((topic) => !feeding.includes(topic))
+  return new Map(waiting.map((topic) => [topic, joined.includes(topic) ? upstreamOf(joins) : []]))
 }
 
 /** Whether a topic feeds a stream-table join through a repartition topic, which only a single writer keeps in order. */

@@ -327,7 +327,7 @@ export class TaskLoop implements Disposable {
       if (this.task.hasDue || this.task.pending.isFull) return true
       const heads = this.inputs.heads()
       if (this.prepare !== null) for (const head of heads) await this.prepare(head)
-      const first = this.task.first(heads)
+      const first = this.task.first(heads, this.inputs.held)
       if (first === undefined) return this.task.hasDue
       const record = this.lookups?.next(first, heads) ?? first
       this.inputs.consume(record)

@@ -87,7 +87,7 @@ export function upstreamBacklogs(
 
 /**
  * Returns, for each topic that is joined with the result of a foreign-key join, whether that result has all rows that
- * were written before a time.
+ * were written before a time. The other topics that feed no such result are listed too, because they wait with it.
  */
 export function foreignKeyWaits(
   deps: WorkerDeps & Partial<Shared> & { readonly subTopology: SubTopology },
@@ -98,7 +98,7 @@ export function foreignKeyWaits(
   if (!placements || !shared) return waits
   for (const [topic, sources] of foreignKeySources(topology, subTopology)) {
     const commits = new UpstreamCommits({ ...deps, ...events, placements, shared }, sources)
-    waits.set(topic, (time) => commits.writtenBy(time) < Infinity)
+    waits.set(topic, (time) => sources.length === 0 || commits.writtenBy(time) < Infinity)
   }
   return waits
 }

@@ -207,3 +207,35 @@ it.each([
   await write(cluster, '2c')
   expect(await joined(cluster, 3)).toEqual(each('a€1 b€1 c€2'))
 })
+
+/** Joins the events with the result of a foreign-key join, and then with a table of its own. */
+function taxed(): App {
+  const app = streams('app', { idle: '2s' })
+  const formats = { value: text }
+  const prices = app
+    .table('prices', formats)
+    .join('in-currency', app.table('currencies', formats), { key: (price) => price }, (_, currency) => currency)
+  app
+    .stream('events', formats)
+    .join('priced', prices, { kind: 'left' }, (event, price) => `${event}${price ?? '-'}`)
+    .join('taxed', app.table('taxes', formats), { kind: 'left' }, (event, tax) => `${event}${tax ?? '-'}`)
+    .to('out', text)
+  return app
+}
+
+it.each([{}, { until: 'end' }] as const)(
+  'an event that waits for a foreign-key join sees no later rows of another table: %o',
+  async (options) => {
+    const others = { currencies: { partitions: 3 }, taxes: { partitions: 3 } }
+    await using cluster = await startCluster({ topics: { ...topics, ...others } })
+    await cluster.send('currencies', [{ key: '1', value: '€' }])
+    await write(cluster, '1')
+    for (const [at, event] of ['a', 'b', 'c'].entries()) {
+      await write(cluster, event)
+      await cluster.send('taxes', placed(`${at}`, 3))
+    }
+    await using worker = await start(cluster, taxed(), options)
+    if ('until' in options) await worker.finished
+    expect(await joined(cluster, 3)).toEqual(each('a€- b€0 c€1'))
+  },
+)
