@@ -373,7 +373,10 @@ export class TaskRunner {
     // - The offsets have expired, and were recovered from the local disk. The task's next owner may not have that disk.
     //   The next application version cannot rely on the disk either, because it may read a different input.
     const mustCommit = (!isTransactional && found.states !== null) || found.offsets.some(({ offset }) => offset > 0)
-    if (mustCommit && found.isCommitMissing === true) await this.commitOffsets(outputs, progress)
+    // Without transactions, a new store must also be in a commit before its first change. After a crash it would
+    // otherwise start empty once more, although the other stores already refer to its entries.
+    const hasNewStores = !isTransactional && (found.added?.length ?? 0) > 0
+    if ((mustCommit && found.isCommitMissing === true) || hasNewStores) await this.commitOffsets(outputs, progress)
     const ending = AbortSignal.any([signal, this.restarting.signal])
     void snapshots?.begin(state.position.purgeId)
     const hasAll = (): Promise<boolean> => isComplete({ ...restoreContext, storeStarts })

@@ -4,7 +4,11 @@ import { fileURLToPath } from 'node:url'
 import { ErrorCode } from '@millrace/base'
 import { json, KafkaError } from '@millrace/client'
 import { type App, count, type Stream, streams } from '@millrace/streams'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import type { SubTopology } from '../../../src/graph/topology.ts'
+import { AtLeastOnce } from '../../../src/run/commit/outputs.ts'
+import { storeIds } from '../../../src/run/resume/changelog-start-offsets.ts'
+import { readCommitMetadata, withMetadata } from '../../../src/run/resume/offset-metadata.ts'
 import { visitCounts } from './stopping-program.ts'
 import { startCluster, startWorker, stateFolder } from '../workers.ts'
 
@@ -97,4 +101,39 @@ it('an open transaction left by an exactlyOnce worker does not hide later state'
   await expect(aborted).rejects.toThrow('timed out')
   await cluster.send('visits', visits)
   expect((await cluster.records('counts', { count: 3, value: json() })).at(-1)?.value).toEqual({ n: 3 })
+})
+
+it('a store that a release has added keeps its changes if the first commit after the upgrade is cut off', async () => {
+  const starts = Array.from({ length: 40 }, (_, at) => 1000 * (at + 1))
+  const visits = starts.map((timestamp) => ({ key: 'ada', value: '1', timestamp }))
+  await using cluster = await startCluster({ topics: { visits: { records: visits.slice(0, 5) } } })
+  const app = streams('app', { idle: '1h' })
+  const input = app.stream('visits', { value: json<number>() }) as Stream<string, number>
+  input.window({ session: 10, late: '1h' }).aggregate('step', { n: count() }, { emit: 'onClose' })
+  const start = async () => startWorker(cluster, app, { stateDir: await stateFolder(), guarantee: 'atLeastOnce' })
+  const first = await start()
+  await cluster.caughtUp('app')
+  await first.close()
+  // Rewrite the commit as that of a release without the store of parts.
+  const { groups } = cluster.client.admin
+  const parts = storeIds(app.topology().parts[0] as SubTopology).get('step-parts') ?? ''
+  const released = (await groups.offsets('app')).map((commit) => {
+    const { [parts]: _, ...startOffsets } = readCommitMetadata(commit).startOffsets ?? {}
+    return withMetadata(commit, { startOffsets })
+  })
+  await groups.alterOffsets('app', released)
+  await cluster.send('visits', visits.slice(5))
+  const { commit } = AtLeastOnce.prototype as Pick<AtLeastOnce, 'commit'>
+  const crashing = vi.spyOn(AtLeastOnce.prototype, 'commit').mockImplementation(function (this: AtLeastOnce, whole) {
+    if (whole.offsets[0]?.offset === 5) return commit.call(this, whole)
+    return commit.call(this, { ...whole, changes: whole.changes.slice(0, -1), offsets: [] })
+  })
+  onTestFinished(() => crashing.mockRestore())
+  const second = await start()
+  await expect.poll(() => second.store('step').get('ada'), { timeout: 60_000 }).toHaveLength(40)
+  await second.close()
+  crashing.mockRestore()
+  await using third = await start()
+  await Promise.race([cluster.caughtUp('app'), third.finished])
+  await expect.poll(() => third.store('step').get('ada')).toMatchObject(starts.map((time) => ({ start: time })))
 })
