@@ -79,11 +79,13 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
     const timers = context.timers(stores.timers, forget, 'records')
     const addVersion = ({ key, value, timestamp: time }: Row): void => {
       const versions = versionsOf(key)
-      versions.put(time, (same) => ({ time, value, mark: same?.mark ?? 0 }))
       // Drop the versions that are past their retention. Measure from the next timer if that is earlier than the
       // watermark, because rows that are waiting for their timers still need the older versions.
       const horizon = Math.min(context.safeWatermark(), context.nextTimer()) - keepMs
+      // Make room first, or a full leaf would refuse all further versions of its key.
       dropBefore(versions, horizon)
+      versions.put(time, (same) => ({ time, value, mark: same?.mark ?? 0 }))
+      if (time <= horizon) dropBefore(versions, horizon)
       // Schedule the cleanup of a deleted key. Lookups may need its earlier versions for another `keepMs`.
       if (value === null) timers.set(time + keepMs, key)
     }

@@ -91,7 +91,6 @@ export class SlidingOperator {
     if (time < firstOpenEnd && this.starts(instants, firstEnd, time + sizeMs, 1).length === 0)
       return this.context.late(row)
     let isNew = false
-    instants.fields = { closed: finite(lastClosed) }
     instants.put(time, (same) => {
       isNew = same === undefined
       return { time, states: this.step.combined.add(same?.states, value) }
@@ -107,7 +106,9 @@ export class SlidingOperator {
   }
 
   private instantsOf(key: unknown): Instants {
-    return new TimeTree(this.stores, this.layout, key)
+    const instants = new TimeTree(this.stores, this.layout, key)
+    instants.fields = { closed: finite(closedEnd(instants)) }
+    return instants
   }
 
   /**

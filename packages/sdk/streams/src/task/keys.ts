@@ -106,6 +106,11 @@ export function partKeys<K>(given: Format<K>): KeyCodec<PartKey<K>> {
   }
 }
 
+/** Returns the bytes that follow the record's key in an encoded `PartKey`. */
+export function partSuffix(start: number, part: number): Uint8Array {
+  return withNumbers(new Uint8Array(), start, part)
+}
+
 export function idKeys<K>(given: Format<K>): KeyCodec<IdKey<K>> {
   const format = SmallJson.for(forState(given))
   return {

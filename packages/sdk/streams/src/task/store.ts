@@ -59,8 +59,11 @@ export interface StoreSpec<K = any, V = any> {
    * default, queries return the stored value.
    */
   readonly shown?: (value: V, parts: readonly unknown[]) => unknown
-  /** The store, with `partKeys`, in which large values continue. Queries pass a key's entries there to `shown`. */
-  readonly parts?: { readonly store: StoreSpec; readonly isUsedBy: (value: V) => boolean }
+  /**
+   * The store, with `partKeys`, in which large values continue. A value or part refers to further parts by the suffixes
+   * of their keys. Queries pass all parts of a value to `shown`.
+   */
+  readonly parts?: { readonly store: StoreSpec; readonly suffixesIn: (value: V) => readonly Uint8Array[] }
   /** Whether the headers of each value are stored, because a function of the table may read them. */
   readonly keepsHeaders?: boolean
   /** `internal` stores hold a step's lists and timers, and cannot be queried. */

@@ -1,6 +1,7 @@
-import { partKeys, type PartKey } from './keys.ts'
+import { partKeys, type PartKey, partSuffix } from './keys.ts'
 import type { StepContext } from './step-context.ts'
 import type { Store, StoreSpec } from './store.ts'
+import { RefusedError } from './topic-limits.ts'
 
 /** Refers to a node whose items span the times from `time` to `last`. */
 interface Child<S> {
@@ -31,6 +32,9 @@ export interface TreeLayout<Item, Leaf extends object, S = never> {
 export interface TreeStores<Node> {
   readonly roots: Store<unknown, Node>
   readonly parts: Store<PartKey, Node>
+  /** The highest `lastPart` of the trees that the task has changed. A key's next tree thus reuses no part of its last. */
+  lastPart: number
+  readonly warnOfLoss: () => void
 }
 
 /** Whether a node is the first or the last one of its level. */
@@ -53,11 +57,30 @@ export function withParts(roots: StoreSpec): StoreSpec & Required<Pick<StoreSpec
     isAdded: true,
     writeOrder: 'around',
   }
-  return { ...roots, parts: { store, isUsedBy: isBranch } }
+  const suffixesIn = (node: object): Uint8Array[] =>
+    isBranch(node) ? node.children.map(({ time, part }) => partSuffix(time, part)) : []
+  return { ...roots, parts: { store, suffixesIn } }
 }
 
-export function treeStores<Node>(context: StepContext, name: string): TreeStores<Node> {
-  return { roots: context.store(name), parts: context.store(partsName(name)) }
+/** Opens the stores of a step's trees, and deletes in the background the parts that a crash has left without a root. */
+export function treeStores<Node extends object>(context: StepContext, name: string): TreeStores<Node> {
+  const [roots, parts] = [context.store<unknown, Node>(name), context.store<PartKey, Node>(partsName(name))]
+  const isBelow = (node: Node | undefined, at: PartKey): boolean => {
+    if (node === undefined || !isBranch(node)) return false
+    // An encoded key has no fractions of a millisecond.
+    const start = Math.floor(at.start)
+    return node.children.some(({ time, last, part }) => {
+      if (Math.floor(time) > start || last < start) return false
+      return (Math.floor(time) === start && part === at.part) || isBelow(parts.get({ ...at, start: time, part }), at)
+    })
+  }
+  context.inBackground(() =>
+    context.scan<PartKey>(partsName(name)).each((at) => {
+      if (!isBelow(roots.get(at.key), at)) parts.delete(at, parts.entry(at).timestamp)
+    }),
+  )
+  const warning = `the changelog of ${partsName(name)} has lost state of a key, so the step continues without it`
+  return { roots, parts, lastPart: 0, warnOfLoss: () => context.warn?.(warning) }
 }
 
 function partsName(roots: string): string {
@@ -68,14 +91,14 @@ export function isBranch<S = never>(node: object): node is Branch<S> {
   return 'children' in node
 }
 
-/** Returns the sorted items in some nodes of a key. Nodes that were read across a commit can repeat items. */
+/** Returns the sorted items in the nodes of a tree. */
 export function itemsIn<Item, Leaf extends object, S>(
   nodes: readonly unknown[],
   layout: TreeLayout<Item, Leaf, S>,
 ): Item[] {
   const { itemsOf, timeOf } = layout
   const all = (nodes as readonly Leaf[]).flatMap((node) => (isBranch(node) ? [] : itemsOf(node)))
-  return [...new Map(all.map((item) => [timeOf(item), item])).values()].sort((a, b) => timeOf(a) - timeOf(b))
+  return all.sort((a, b) => timeOf(a) - timeOf(b))
 }
 
 /**
@@ -84,7 +107,9 @@ export function itemsIn<Item, Leaf extends object, S>(
  * serves one record or timer.
  *
  * A committed part is never changed, but replaced by one with a new number. Without transactions, new parts are written
- * before the root and old ones are deleted after it, so a crash cannot leave a root with an incomplete tree.
+ * before the root and old ones are deleted after it, so a crash cannot leave a root with an incomplete tree. A part is
+ * missing only if the user has accepted a changelog that lost records, or after a stale write without transactions. The
+ * tree then continues without that part.
  */
 export class TimeTree<Item, Leaf extends object, S = never> {
   /** The fields that a step keeps in the root beside the items. A root without items and fields is deleted. */
@@ -103,7 +128,7 @@ export class TimeTree<Item, Leaf extends object, S = never> {
     this.layout = layout
     this.key = key
     this.node = value
-    this.lastPart = isBranch(value) ? (value.lastPart ?? 0) : 0
+    this.lastPart = isBranch(value) ? (value.lastPart ?? 0) : stores.lastPart
     this.timestamp = timestamp
   }
 
@@ -120,15 +145,19 @@ export class TimeTree<Item, Leaf extends object, S = never> {
   items(from: number, to: number, limit = Infinity): Item[] {
     const { itemsOf, timeOf, lastOf = timeOf } = this.layout
     const found: Item[] = []
-    const visit = (node: Leaf | Branch<S>): void => {
+    const lost: number[] = []
+    const visit = (node: Leaf | Branch<S>, time: number): void => {
       if (isBranch<S>(node)) {
         for (const child of node.children)
-          if (child.time <= to && child.last >= from && found.length < limit) visit(this.read(child))
-      } else
+          if (child.time <= to && child.last >= from && found.length < limit) visit(this.read(child), child.time)
+      } else if (node !== this.node && itemsOf(node).length === 0) lost.push(time)
+      else
         for (const item of itemsOf(node))
           if (timeOf(item) <= to && lastOf(item) >= from && found.length < limit) found.push(item)
     }
-    visit(this.node)
+    visit(this.node, from)
+    // Remove the references to lost parts, or their summaries would keep announcing items that never come.
+    for (const time of lost) this.edit(time, (items) => items)
     return found
   }
 
@@ -198,13 +227,8 @@ export class TimeTree<Item, Leaf extends object, S = never> {
         children: node.children.toSpliced(at, 1, ...this.replace(child, edited(this.read(child), edges), edges)),
       }
     }
-    let root = edited(this.node, ROOT)
-    while (isBranch<S>(root) && root.children.length <= 1) {
-      const only: Child<S> | undefined = root.children[0]
-      root = only === undefined ? toLeaf([]) : this.read(only)
-      if (only !== undefined) this.stores.parts.delete(this.keyOf(only), this.timestamp)
-    }
-    this.setRoot(root)
+    const root = edited(this.node, ROOT)
+    this.setRoot(this.widthOf(root) === 0 ? toLeaf([]) : root)
   }
 
   private setRoot(node: Leaf | Branch<S>): void {
@@ -218,7 +242,20 @@ export class TimeTree<Item, Leaf extends object, S = never> {
         roots.set(key, fields === null ? root : { ...root, ...fields }, timestamp)
       })
     this.node = node
-    if (width > MAX_WIDTH) this.setRoot({ children: this.split(node, ROOT) })
+    this.stores.lastPart = Math.max(this.stores.lastPart, lastPart)
+    try {
+      if (width > MAX_WIDTH) this.setRoot({ children: this.split(node, ROOT) })
+      else if (width === 1 && isBranch<S>(node)) this.promote(node.children[0] as Child<S>)
+    } catch (error) {
+      // The change is already stored, and the tree is also valid with its present height.
+      if (!(error instanceof RefusedError)) throw error
+    }
+  }
+
+  /** Makes the root's only child the root. */
+  private promote(child: Child<S>): void {
+    this.setRoot(this.read(child))
+    this.stores.parts.delete(this.keyOf(child), this.timestamp)
   }
 
   /** Stores a changed child, and returns the children that take its place. */
@@ -248,7 +285,7 @@ export class TimeTree<Item, Leaf extends object, S = never> {
     })
   }
 
-  private write(node: Leaf | Branch<S>, edges: Edges, part = (this.lastPart = (this.lastPart + 1) | 0)): Child<S> {
+  private write(node: Leaf | Branch<S>, edges: Edges, part = ++this.lastPart | 0): Child<S> {
     const { itemsOf, timeOf, lastOf = timeOf } = this.layout
     const time = this.timeOf(node)
     let last = time
@@ -264,10 +301,11 @@ export class TimeTree<Item, Leaf extends object, S = never> {
     }
   }
 
+  /** Returns an empty leaf for a part that is lost. No stored part is empty. */
   private read(child: Child<S>): Leaf | Branch<S> {
     const node = this.stores.parts.get(this.keyOf(child))
-    if (node === undefined) throw new Error(`the state of the key lacks its part for the time ${child.time}`)
-    return node
+    if (node === undefined) this.stores.warnOfLoss()
+    return node ?? this.layout.toLeaf([])
   }
 
   private keyOf({ time, part }: Child<S>): PartKey {

@@ -5,6 +5,7 @@ import { scanInMemory } from '../../src/task/key-scan.ts'
 import { inOrder, type StoredValue } from '../../src/task/store.ts'
 import type { GracePeriodHistory, OutputRecord, TaskCommit } from '../../src/task/task-options.ts'
 import { Task } from '../../src/task/task.ts'
+import { NO_LIMITS } from '../../src/task/topic-limits.ts'
 
 /** A fake worker that hosts one task. It holds the task's database and output records. */
 export class Worker {
@@ -18,6 +19,9 @@ export class Worker {
   timersAtOnce = Infinity
   /** Whether a crash can occur after a commit's changes are written but before its offsets are. */
   mayRepeat = false
+  /** The size limit of the changelogs, against which the next task checks each value. */
+  maxBytes = Infinity
+  readonly warnings: string[] = []
 
   constructor(app: App) {
     this.app = app
@@ -40,8 +44,11 @@ export class Worker {
       writers: {},
       gracePeriods,
       mayRepeat: this.mayRepeat,
+      checksState: this.maxBytes < Infinity,
       times: this.times,
       host: {
+        limits: () => ({ ...NO_LIMITS, maxBytes: this.maxBytes }),
+        warn: (message) => this.warnings.push(message),
         read: (store, key) => this.database.get(`${store} ${Buffer.from(key).toString('latin1')}`),
         keys: (store, range) => {
           const own = [...this.database.keys()].filter((key) => key.startsWith(`${store} `))

@@ -1,4 +1,6 @@
+import { MillraceError } from '@millrace/base'
 import { SmallJson } from '../../json/small-json.ts'
+import { latin1 } from '../../task/keys.ts'
 import type { StoreSpec } from '../../task/store.ts'
 import { paginate, type StateEntry } from './state.ts'
 import type { KeyRange } from '../world.ts'
@@ -36,6 +38,8 @@ export interface StorePartitions {
 }
 
 const PAGE = 500
+/** How often a query follows a key to its next commit. Each attempt reads only the parts that have changed. */
+const MAX_ATTEMPTS = 100
 const START_BYTES = 8
 /** A key suffix that sorts after every window start (a positive 64-bit integer). */
 const LAST_START = Buffer.alloc(START_BYTES, 0xff)
@@ -74,26 +78,70 @@ export class WorkerStore<K, V> {
   }
 
   private async *scan(read: ReadPage, range: StoreRange<K>, reverse: boolean): AsyncGenerator<StoredEntry<K, V>, void> {
-    const context = { topic: this.partitions.changelog, part: 'value' } as const
-    const { value: format, shown = (value: unknown) => value, parts } = this.spec
+    const { shown = (value: unknown) => value, parts } = this.spec
     for await (const page of paginate(read, { ...this.toKeyRange(range), limit: PAGE, reverse }))
-      for (const { key, value } of page) {
-        const found = this.decodeKey(key, range)
+      for (const entry of page) {
+        const found = this.decodeKey(entry.key, range)
         if (found === null) continue
-        const stored: unknown = SmallJson.for(format).decode(value, context)
-        const result = shown(stored, parts?.isUsedBy(stored) ? await this.readParts(read, parts.store, key) : [])
+        const result = parts === undefined ? shown(this.decode(entry.value), []) : await this.showWhole(read, entry)
         if (result !== undefined) yield { ...found, value: result as V }
       }
   }
 
-  private async readParts(read: ReadPage, { name, keys, value }: StoreSpec, key: Uint8Array): Promise<unknown[]> {
-    const context = { topic: this.partitions.changelog, part: 'value' } as const
-    const last = Buffer.concat([key, Buffer.alloc(keys.suffixBytes, 0xff)])
-    const found: unknown[] = []
-    for await (const page of paginate((range) => read(range, name), { gte: key, lte: last, limit: PAGE }))
-      for (const entry of page)
-        if (entry.key.length === last.length) found.push(SmallJson.for(value).decode(entry.value, context))
-    return found
+  /**
+   * Shows a value with the parts that it refers to. Parts never change, so these are all of one commit. If a later
+   * commit has deleted one meanwhile, the query continues with the key's new value.
+   */
+  private async showWhole(read: ReadPage, first: ValueEntry): Promise<unknown> {
+    const { key } = first
+    const known = new Map<string, unknown>()
+    for (let [{ value }, attempt] = [first, 0]; attempt < MAX_ATTEMPTS; attempt++) {
+      const root = this.decode(value)
+      const parts = await this.readParts(read, { key, root }, known)
+      const [latest] = parts.includes(undefined) ? await read({ gte: key, lte: key, limit: 1 }) : [{ value }]
+      if (latest === undefined) return undefined
+      // A part that is missing from an unchanged value is lost, and the task continues without it too.
+      if (Buffer.compare(latest.value, value) === 0) return this.spec.shown?.(root, parts.filter(Boolean))
+      value = latest.value
+    }
+    throw new MillraceError('REQUEST_REFUSED', `A key of ${this.spec.name} changes faster than it can be read.`, {
+      retriable: true,
+      fix: 'Retry later, or increase commitInterval in app.run.',
+    })
+  }
+
+  /** Returns the parts of a value, with undefined for each missing one, and adds them to `known`. */
+  private async readParts(
+    read: ReadPage,
+    { key, root }: { readonly key: Uint8Array; readonly root: unknown },
+    known: Map<string, unknown>,
+  ): Promise<unknown[]> {
+    const { store, suffixesIn } = this.spec.parts as NonNullable<StoreSpec['parts']>
+    // A page can also have the leftovers of a crash, so its entries count only where this value refers to them.
+    const fetched = new Map<string, Uint8Array>()
+    const parts: unknown[] = []
+    const visit = async (suffix: Uint8Array): Promise<void> => {
+      const gte = Buffer.concat([key, suffix])
+      const id = latin1(gte)
+      if (!known.has(id) && !fetched.has(id)) {
+        // The first byte of the suffix keeps out the parts of most keys that begin with this one.
+        const lte = Buffer.from(gte).fill(0xff, key.length + 1)
+        for (const entry of await read({ gte, lte, limit: PAGE }, store.name))
+          fetched.set(latin1(entry.key), entry.value)
+      }
+      const bytes = fetched.get(id)
+      const part = known.get(id) ?? (bytes && this.decode(bytes))
+      parts.push(part)
+      if (part === undefined) return
+      known.set(id, part)
+      for (const next of suffixesIn(part)) await visit(next)
+    }
+    for (const suffix of suffixesIn(root)) await visit(suffix)
+    return parts
+  }
+
+  private decode(value: Uint8Array): unknown {
+    return SmallJson.for(this.spec.value).decode(value, { topic: this.partitions.changelog, part: 'value' })
   }
 
   /** A byte range that contains the requested entries, and possibly others. */
