@@ -6,6 +6,7 @@ import { Builder } from '../../src/api/builder.ts'
 import type { SinkNode } from '../../src/graph/node.ts'
 import type { Row } from '../../src/row.ts'
 import { CommitWait } from '../../src/run/commit/commit-wait.ts'
+import { Placements } from '../../src/run/partitions/placements.ts'
 import { TaskLoop } from '../../src/run/tasks/task-loop.ts'
 import { type Emission, EmittedRows } from '../../src/steps/emitted-rows.ts'
 import { ProcessOperator } from '../../src/steps/process.ts'
@@ -42,7 +43,7 @@ const BUGS: readonly (readonly [name: string, test: RandomTest, plantBug: () => 
               store.delete(key, time)
               store.set(key, value, time)
             }
-            return right.call(this, { ...store, set } as never, plain)
+            return right.call(this, { ...store, set } as never, plain as never)
           },
       )
     },
@@ -56,7 +57,11 @@ const BUGS: readonly (readonly [name: string, test: RandomTest, plantBug: () => 
         'visitMatches',
         (right) =>
           function (this: StreamJoinOperator, ...args) {
-            Reflect.set(this['context'], 'late', (row: Row) => args[1] === 'left' && this['emitPair'](row, 'left', null))
+            Reflect.set(
+              this['context'],
+              'late',
+              (row: Row) => args[1] === 'left' && this['emitPair'](row, 'left', null),
+            )
             return right.apply(this as never, args)
           },
       ),
@@ -146,13 +151,32 @@ const BUGS: readonly (readonly [name: string, test: RandomTest, plantBug: () => 
     'a join that moves object keys',
     upgradeFaults,
     () =>
+      // Leave the partition to the sink, which no longer sorts the fields of its keys once they are joined with an input.
+      plant(
+        Placements,
+        'needsRouting',
+        (right) =>
+          function (topic: string, placement) {
+            return !topic.includes('totals') && right.call(this, topic as never, placement)
+          },
+      ),
+  ],
+  [
+    'a new key format that goes unnoticed',
+    // The worker stops at the first stored key that it cannot read.
+    (seed) =>
+      upgradeFaults(seed).catch((error: unknown) => {
+        if (!String(error).includes('stored in another format')) throw error
+        return [String(error)]
+      }),
+    () =>
       // Hide this topic's key format, so that the upgrade check does not notice keys that change partition.
       plant(
         Builder,
         'add',
         (right) =>
           function (node: SinkNode) {
-            return right.call(this, (node.name.includes('totals') ? { ...node, keyFormat: undefined } : node) as never)
+            return right.call(this, (node.name.includes('groups') ? { ...node, keyFormat: undefined } : node) as never)
           },
       ),
   ],
