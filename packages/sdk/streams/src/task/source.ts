@@ -101,9 +101,9 @@ export class Source {
    * Detects that this source's partition has been read to its end since the last `advance`. `heads` holds the next
    * record of every input that still has one.
    */
-  noteEnd(heads: readonly ConsumedRecord[], clock: Clock): void {
+  noteEnd(heads: readonly ConsumedRecord[], clock: Clock, held?: readonly string[]): void {
     if (this.watermark instanceof InputWatermark && heads.length > 0 && heads[0]?.topic !== this.node.topic)
-      if (heads.every(({ topic }) => topic !== this.node.topic))
+      if (heads.every(({ topic }) => topic !== this.node.topic) && !held?.includes(this.node.topic))
         this.watermark.upcoming = this.watermark.idleClock(clock)
   }
 

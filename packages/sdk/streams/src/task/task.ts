@@ -128,8 +128,7 @@ export class Task {
   first(heads: readonly ConsumedRecord[], held?: readonly string[]): ConsumedRecord | undefined {
     // The end of another task's batch shows nothing about the next record of its topic.
     for (const head of heads) if (isForeign(head)) return head
-    if (this.sources.length > 1)
-      for (const source of this.sources) if (!held?.includes(source.node.topic)) source.noteEnd(heads, this.clock)
+    if (this.sources.length > 1) for (const source of this.sources) source.noteEnd(heads, this.clock, held)
     return heads.length > 1 ? firstRecord(this.ordering, heads, this.clock.realTime) : heads[0]
   }
 

@@ -32,7 +32,7 @@ export interface TreeLayout<Item, Leaf extends object, S = never> {
 export interface TreeStores<Node> {
   readonly roots: Store<unknown, Node>
   readonly parts: Store<PartKey, Node>
-  /** The highest `lastPart` of the trees that the task has changed. A key's next tree thus reuses no part of its last. */
+  /** The highest `lastPart` of the trees that the task has changed. A new tree continues from there. */
   lastPart: number
   readonly warnOfLoss: () => void
 }

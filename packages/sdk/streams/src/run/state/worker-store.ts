@@ -106,7 +106,7 @@ export class WorkerStore<K, V> {
     }
     throw new MillraceError('REQUEST_REFUSED', `A key of ${this.spec.name} changes faster than it can be read.`, {
       retriable: true,
-      fix: 'Retry later, or increase commitInterval in app.run.',
+      fix: 'Read the entries again.',
     })
   }
 
