@@ -6,7 +6,7 @@ import {
   writeVarint,
   writeVarlong,
 } from '@millrace/records'
-import type { Codec } from '@millrace/base'
+import { allocateMessage, type Codec, recycle } from '@millrace/base'
 import { type Data, isHeaderList, type ProducerHeaders } from './record.ts'
 
 export interface ProducerEpoch {
@@ -44,8 +44,7 @@ export class RecordBuffer {
   private readonly fields: (Data | null)[] = []
 
   constructor(capacity: number) {
-    // A small buffer comes from Node's pool, which saves a lone record an allocation outside the heap.
-    this.bytes = Buffer.allocUnsafe(Math.max(capacity, 2 * BATCH_HEADER_BYTES))
+    this.bytes = allocate(Math.max(capacity, 2 * BATCH_HEADER_BYTES))
   }
 
   get count(): number {
@@ -104,6 +103,11 @@ export class RecordBuffer {
     return batch
   }
 
+  /** Lets a later batch reuse the memory. No view of it may be in use any more. */
+  recycle(): void {
+    recycle(this.bytes)
+  }
+
   private header(codec: Codec, numbers: BatchSequence | null): Parameters<typeof writeBatchHeader>[1] {
     return {
       ...numbers,
@@ -118,10 +122,19 @@ export class RecordBuffer {
   /** Returns the buffer, after making room for this many more bytes. */
   private reserve(bytes: number): Buffer {
     if (this.at + bytes <= this.bytes.length) return this.bytes
-    const larger = Buffer.allocUnsafeSlow(Math.max(this.bytes.length * 2, this.at + bytes))
+    const larger = allocate(Math.max(this.bytes.length * 2, this.at + bytes))
     this.bytes.copy(larger, 0, 0, this.at)
+    this.recycle()
     return (this.bytes = larger)
   }
+}
+
+/**
+ * A large buffer is reused, because a new one costs page faults and brings a full garbage collection closer. A small
+ * one comes from Node's pool, which saves a lone record an allocation outside the heap.
+ */
+function allocate(bytes: number): Buffer {
+  return allocateMessage(bytes, (size) => Buffer.allocUnsafe(size)) as Buffer
 }
 
 /** Stores the names and values of the headers in `fields`, alternating, and returns how many of them there are. */
