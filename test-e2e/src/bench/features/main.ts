@@ -1,5 +1,5 @@
 // Measures the CPU time per item of every feature at N and 10 N items, beside a peer, and fails if it grows.
-// Takes five minutes. Needs Linux and kcat.
+// Takes about 20 minutes. Needs Linux and kcat.
 import { inspect } from 'node:util'
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'

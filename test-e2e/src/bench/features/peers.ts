@@ -1,7 +1,7 @@
 // The peers and floors that several suites share.
 import { DatabaseSync } from 'node:sqlite'
 import type { Peer, Trial } from './case.ts'
-import { linesOf, type Site } from './site.ts'
+import { countLines, linesOf, type Site } from './site.ts'
 
 /** How often a trial reads its topic if it does nothing else. */
 export const READS = 3
@@ -50,7 +50,7 @@ export function kcatConsuming(input = ({ site, n }: Trial) => site.input(n), ...
     name: 'kcat reading',
     async run(trial) {
       const topic = await input(trial)
-      return linesOf(await trial.timed(() => kcatRead(trial.site, topic, ...options), READS)).length
+      return countLines(await trial.timed(() => kcatRead(trial.site, topic, ...options), READS))
     },
   }
 }

@@ -185,3 +185,11 @@ export class Site implements AsyncDisposable {
 export function linesOf(path: string): string[] {
   return readFileSync(path, 'utf8').split('\n').slice(0, -1)
 }
+
+/** Unlike `linesOf`, this works for a file that is too large for a string. */
+export function countLines(path: string): number {
+  const bytes = readFileSync(path)
+  let count = 0
+  for (let at = bytes.indexOf('\n'); at >= 0; at = bytes.indexOf('\n', at + 1)) count++
+  return count
+}
