@@ -198,7 +198,7 @@ export class ProducerBatch {
     response: { readonly baseOffset: number; readonly logAppendTimeMs: number },
   ): void {
     const { baseOffset, logAppendTimeMs } = response
-    // The broker has read the only request with these bytes. A failed or unanswered one may still be in a socket's queue.
+    // The broker has read the only request with these bytes. An unanswered one may still be in a socket's queue.
     if (baseOffset >= 0 && this.sendCount === 1) this.buffer.recycle()
     for (let at = 0; at < this.count; at++)
       this.waiters[at]?.sent(this.indexes[at] as number, {
