@@ -27,13 +27,13 @@ async function bill(client: Client, name: string, value: Format<Order>, compress
   }
 }
 
-async function useFormats(cluster: TestCluster, client: Client, lz4: Compression): Promise<void> {
+async function useFormats(cluster: TestCluster, client: Client, isBundled: boolean): Promise<void> {
   const registry = schemaRegistry({ url: cluster.registry, requestTimeoutMs: TIMEOUT_MS })
   const formats: readonly (readonly [string, Format<Order>, Compression])[] = [
     ['avro', registry.avro({ schema: AVRO }), 'zstd'],
-    ['protobuf', registry.protobuf<Order>({ schema: PROTOBUF }), 'snappy'],
+    ['protobuf', registry.protobuf<Order>({ schema: PROTOBUF }), isBundled ? 'gzip' : 'snappy'],
     ['descriptor', registry.protobuf<Order>({ schema: DESCRIPTOR }), 'gzip'],
-    ['json', registry.json<Order>({ schema: { type: 'object', required: ['id'] } }), lz4],
+    ['json', registry.json<Order>({ schema: { type: 'object', required: ['id'] } }), isBundled ? 'gzip' : 'lz4'],
   ]
   for (const [name, value, compression] of formats) {
     await client.admin.createTopics([{ name: `orders-${name}` }, { name: `invoices-${name}` }])
@@ -52,7 +52,7 @@ export async function runService({ isBundled = false } = {}): Promise<void> {
   const cluster = await createTestCluster({ registry: true, timeoutMs: TIMEOUT_MS })
   const client = createClient({ bootstrap: cluster.bootstrap })
   try {
-    await useFormats(cluster, client, isBundled ? 'gzip' : 'lz4')
+    await useFormats(cluster, client, isBundled)
     // `instanceof` works only if the program and the test cluster share the same classes.
     const refusal = await cluster.client.admin.createTopic({ name: 'orders-avro' }).catch((error: unknown) => error)
     ok(refusal instanceof KafkaError)
