@@ -45,6 +45,7 @@ const GIVEN: Readonly<Record<string, readonly string[]>> = {
   'reference/client': [CLIENT],
   'reference/streams-compatibility': [APP],
   'streams/async': ["orders: import('@millrace/streams').Stream<string, Order>", 'riskOf: Handler'],
+  'streams/billing': [APP, 'bootstrap: string[]', 'stateDir: string'],
   'streams/index': [APP],
   'streams/operating': [APP, 'bootstrap: string[]', 'stateDir: string'],
   'streams/tables': [APP],
