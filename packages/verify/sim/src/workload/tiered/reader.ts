@@ -68,8 +68,9 @@ export class TieredReader {
     for (const model of this.context.checks.living) {
       const time = this.drawTime(model)
       positions.clear()
+      // A deletion that began before the faults ended may still complete.
       do await sleep(client, 20_000)
-      while (!(await this.lookUp(model, time)))
+      while (this.context.checks.living.includes(model) && !(await this.lookUp(model, time)))
     }
     positions.clear()
     for (let [model] = this.unread; model !== undefined; [model] = this.unread) {
