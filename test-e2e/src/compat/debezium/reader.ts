@@ -101,7 +101,7 @@ export class Reader implements AsyncDisposable {
     await sleep(2 * OFFSET_FLUSH_INTERVAL_MS)
     const all = await this.read(
       (topic) =>
-        !topic.startsWith('__consumer_offsets') &&
+        !['__consumer_offsets', '__transaction_state'].includes(topic) &&
         ![PROGRESS_TABLE, SIGNALS_TABLE].some((table) => topic.endsWith(`.${table}`)),
     )
     const ignored = ignoredTransactions(all)
