@@ -175,15 +175,16 @@ export class DiskSpace {
   }
 
   /**
-   * Reserves space for the next start. A node that has started on a full disk takes back at most half of the free
-   * space, so that it can both run and start again.
+   * Reserves space for the next start, unless records need that space to be accepted. A node that has started on a full
+   * disk takes back at most half of what the start has released, so that it can both run and start again.
    */
   private reserveForStartup(done: () => void): void {
-    const { heldBytes } = this.reservedForStartup
-    const maxBytes = Math.floor(this.options.reserveBytes * STARTUP_SHARE)
-    const bytes = Math.min(maxBytes, Math.floor(this.freeBytes / 2))
-    const isNeeded = heldBytes === 0 ? bytes > 0 : heldBytes < maxBytes && !this.full
-    if (this.started && isNeeded && !this.ended) this.reservedForStartup.create(bytes, () => done())
+    const [{ heldBytes }, { reserveBytes }, { freeBytes }] = [this.reservedForStartup, this.options, this]
+    const maxBytes = Math.floor(reserveBytes * STARTUP_SHARE)
+    const bytes = Math.min(maxBytes, Math.floor(freeBytes / 2))
+    const isSpare = heldBytes < maxBytes && !this.full && freeBytes - bytes >= this.neededBytes
+    const isReleased = heldBytes === 0 && bytes > 0 && freeBytes <= reserveBytes / 2
+    if (this.started && !this.ended && (isSpare || isReleased)) this.reservedForStartup.create(bytes, () => done())
     else done()
   }
 
