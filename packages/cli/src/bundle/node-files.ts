@@ -7,9 +7,9 @@ import type { BundleContents } from './contents.ts'
  * label is left out of the bundle.
  */
 const LABELS: ReadonlySet<string> = new Set(
-  `api broker cause class client_id cluster_name commit consumer_id directory error event follower group kind le limit
-  listener major member_host minor node operation outcome partition patch phase quantile quota reason request scope space
-  state status topic transaction_version type user version way`.split(/\s+/),
+  `api broker cause class client_id cluster_name commit consumer_id directory directory_id error event follower group
+  kind le limit listener major member_host minor node operation outcome partition patch phase quantile quota reason
+  request scope space state status topic transaction_version type user version way`.split(/\s+/),
 )
 const LABEL = /(\w+)="(?:[^"\\]|\\.)*"/g
 
