@@ -25,15 +25,15 @@ test.each(['gzip', 'zstd'] as const)(
 )
 
 test('a lack of memory does not count as invalid data', () => {
-  const bytes = compress('snappy', new Uint8Array(1000))
+  const bytes = compress('snappy', new Uint8Array(100_000))
   const codes: unknown[] = []
-  vi.stubGlobal('Uint8Array', function allocate() {
+  const allocate = vi.spyOn(Buffer, 'allocUnsafeSlow').mockImplementation(() => {
     throw new RangeError('Array buffer allocation failed')
   })
   try {
-    inflateBlocking('snappy', bytes, 10_000, (error) => codes.push(error?.code))
+    inflateBlocking('snappy', bytes, 100_000, (error) => codes.push(error?.code))
   } finally {
-    vi.unstubAllGlobals()
+    allocate.mockRestore()
   }
   inflateBlocking('snappy', bytes.subarray(0, 10), 10_000, (error) => codes.push(error?.code))
   expect(codes).toEqual(['ENOMEM', 'EIO'])

@@ -72,6 +72,7 @@ it('a repair changes no record of a log that is appended to, truncated and delet
       for (let events = random.below(40); events > 0; events--) world.step()
     }
     world.run(300_000)
+    world.until(() => replica.integrity.damage.length === 0)
     expect(hex(replica.batches), `seed ${seed}`).toBe(hex(written.slice(log.logStart)))
     world.until(() => log.durableEnd === log.endOffset)
     world.kill()

@@ -39,7 +39,7 @@ describe('a plan', () => {
   it('has every kind of fault and every cluster size in some seeds, and no faults in others', () => {
     const kinds = new Set(plans.flatMap(({ acts }) => acts.map(({ kind }) => kind)))
     const operations = OPERATION_KINDS.filter((kind) => kind !== 'second-node')
-    expect([...kinds].sort()).toEqual([...FAULT_KINDS, ...operations].sort())
+    expect([...kinds].sort()).toEqual([...FAULT_KINDS, 'closed-port', ...operations].sort())
     expect(new Set(plans.map(({ nodes }) => nodes.length))).toEqual(new Set([1, 3, 5, 6]))
     expect(plans.filter(({ acts }) => acts.length === 0).length).toBeGreaterThan(5)
   })
