@@ -93,14 +93,16 @@ export class ScheduleOperator {
     })
   }
 
-  /** Reads a topic uncommitted, which must show no aborted delivery. Rejects if it has an open transaction. */
+  /** Reads a target uncommitted, which must show no aborted delivery. Rejects if the topic has an open transaction. */
   private async read(topic: string): Promise<ConsumedRecord[]> {
     const { client } = this
     const ends = await client.admin.topicOffsets(topic, 'latest')
     const stable = await client.admin.topicOffsets(topic, 'last-stable')
     if (ends.includes(null) || stable.join() !== ends.join())
       throw new Error(`the last stable offsets of ${topic} are ${stable.join()}, not ${ends.join()}`)
-    const consumer = client.consumer({ assign: [{ topic, from: 'earliest' }], until: 'end', committedOnly: false })
+    // The programs abort some of their schedules, which stay in the schedule topic until compaction removes them.
+    const committedOnly = topic === SCHEDULE_TOPIC
+    const consumer = client.consumer({ assign: [{ topic, from: 'earliest' }], until: 'end', committedOnly })
     const records: ConsumedRecord[] = []
     for await (const record of consumer) records.push(record)
     return records
