@@ -129,7 +129,7 @@ export class FetchMemory implements ReadMemory {
     if (this.reservedBytes > 0) this.freeLargeBuffers()
   }
 
-  /** Frees the memory at once, because the next reader allocates as much long before a garbage collection. */
+  /** Frees the buffers at once. Garbage collection would come too late, because the next read allocates right away. */
   private freeLargeBuffers(): void {
     const { largeBuffers, reservedBytes } = this
     this.largeBuffers = []

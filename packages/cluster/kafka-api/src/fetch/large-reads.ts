@@ -45,12 +45,12 @@ export class LargeReads {
   cancel(read: WaitingRead): void {
     if (!this.waiting.delete(read)) return
     read.ended(false)
-    this.admit()
+    this.admitWaiting()
   }
 
   release(bytes: number): void {
     this.reservedBytes -= bytes
-    this.admit()
+    this.admitWaiting()
   }
 
   /** Ends the waits that have lasted too long. Called every second. */
@@ -66,7 +66,7 @@ export class LargeReads {
     return this.reservedBytes === 0 || this.reservedBytes + bytes <= LIMITS.responseBudgetBytes
   }
 
-  private admit(): void {
+  private admitWaiting(): void {
     for (const read of this.waiting.keys()) {
       if (!this.fits(read.bytes)) return
       this.waiting.delete(read)

@@ -47,7 +47,7 @@ export function readDirect(
 
 /**
  * Makes the small durable writes of one file, through a second descriptor. A write through the page cache must dirty
- * its pages, write them back and wait for that, which takes the kernel about twice the CPU time.
+ * its pages, write them back and wait for that, which takes the kernel more CPU time.
  */
 export class DirectWriter {
   private readonly calls: FileCalls

@@ -175,16 +175,19 @@ export class DiskSpace {
   }
 
   /**
-   * Reserves space for the next start, unless records need that space to be accepted. A node that has started on a full
-   * disk takes back at most half of what the start has released, so that it can both run and start again.
+   * Reserves space for the next start if the disk has space to spare. It also does so if the disk is nearly full and
+   * has no such reserve, as after a start on a full disk. It takes at most half of the free space, so that the node can
+   * keep running.
    */
   private reserveForStartup(done: () => void): void {
-    const [{ heldBytes }, { reserveBytes }, { freeBytes }] = [this.reservedForStartup, this.options, this]
+    const { freeBytes } = this
+    const { reserveBytes } = this.options
+    const { heldBytes } = this.reservedForStartup
     const maxBytes = Math.floor(reserveBytes * STARTUP_SHARE)
     const bytes = Math.min(maxBytes, Math.floor(freeBytes / 2))
     const isSpare = heldBytes < maxBytes && !this.full && freeBytes - bytes >= this.neededBytes
-    const isReleased = heldBytes === 0 && bytes > 0 && freeBytes <= reserveBytes / 2
-    if (this.started && !this.ended && (isSpare || isReleased)) this.reservedForStartup.create(bytes, () => done())
+    const isAtRisk = heldBytes === 0 && bytes > 0 && freeBytes <= reserveBytes / 2
+    if (this.started && !this.ended && (isSpare || isAtRisk)) this.reservedForStartup.create(bytes, () => done())
     else done()
   }
 
