@@ -55,7 +55,9 @@ export class ScheduleIndex {
 
   /** The first entries that are due by `untilMs`, in order. */
   due(untilMs: number, limit: number): IndexEntry[] {
-    const candidates = new Heap<{ shard: Shard; at: number; entry: IndexEntry }>((a, b) => compare(a.entry, b.entry))
+    const candidates = new Heap<{ shard: Shard; at: number; entry: IndexEntry }>((a, b) =>
+      deliveryOrder(a.entry, b.entry),
+    )
     const offer = (shard: Shard, at: number): void => {
       const entry = at < shard.size ? shard.entry(at) : null
       if (entry !== null && entry.dueMs <= untilMs) candidates.push({ shard, at, entry })
@@ -76,7 +78,7 @@ export class ScheduleIndex {
   }
 }
 
-function compare(a: IndexEntry, b: IndexEntry): number {
+export function deliveryOrder(a: IndexEntry, b: IndexEntry): number {
   return a.dueMs - b.dueMs || a.offset - b.offset
 }
 
