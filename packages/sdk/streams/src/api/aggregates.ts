@@ -272,12 +272,16 @@ export function combine<V>(
     removes: needs.includes('remove'),
     start: () => each(({ aggregate }) => aggregate.start()),
     terms: parts.some(({ split }) => split !== undefined) ? (value) => each(({ split }) => split?.of(value)) : null,
-    add: (states, value, terms) =>
-      each(({ name, aggregate, split }) => {
+    add(states, value, terms) {
+      const next: Record<string, unknown> = {}
+      for (const { name, aggregate, split } of parts) {
         const state = states === undefined ? aggregate.start() : states[name]
-        if (split === undefined || terms?.[name] === undefined) return aggregate.add(state, value)
-        return split.terms.add(state, terms[name])
-      }),
+        const term = terms?.[name]
+        next[name] =
+          split === undefined || term === undefined ? aggregate.add(state, value) : split.terms.add(state, term)
+      }
+      return next
+    },
     remove: (states, value, terms) =>
       each(({ name, aggregate, split }) =>
         split === undefined || terms?.[name] === undefined

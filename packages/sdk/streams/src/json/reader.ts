@@ -9,6 +9,7 @@ const MAX_DIGITS = 15
 /** The longest string that is built by concatenation. V8 would represent a longer one as a rope. */
 const MAX_JOINED = 12
 const MAX_READERS = 256
+const TEXT_SLOTS = 256
 
 const QUOTE = 0x22
 const MINUS = 0x2d
@@ -30,6 +31,8 @@ const last: { bytes: Uint8Array | null; names: readonly string[]; values: readon
   names: [],
   values: [],
 }
+/** The short string that was read last with each hash. Comparing it is faster than building it again. */
+const recentTexts = Array.from({ length: TEXT_SLOTS }, () => '')
 /** The generated object readers. All tasks share this cache, so that V8 has to optimize each reader only once. */
 const readers = new Map<string, Read>()
 
@@ -137,12 +140,23 @@ function number(bytes: Uint8Array, start: number): number | undefined {
 }
 
 function string(bytes: Uint8Array, start: number): string | undefined {
+  let hash = 0
   for (let end = start; end < bytes.length; end++) {
     const byte = bytes[end] as number
     if (byte < 0x20 || byte >= 0x80 || byte === BACKSLASH) break
-    if (byte !== QUOTE) continue
-    cursor.at = end + 1
-    return end - start > MAX_JOINED ? UTF8.decode(bytes.subarray(start, end)) : asciiText(bytes, start, end)
+    if (byte === QUOTE) {
+      cursor.at = end + 1
+      return end - start > MAX_JOINED ? UTF8.decode(bytes.subarray(start, end)) : shortText(bytes, start, end, hash)
+    }
+    hash = (31 * hash + byte) & (TEXT_SLOTS - 1)
   }
   return undefined
+}
+
+// oxlint-disable-next-line max-params -- an options object would be one more allocation per string.
+function shortText(bytes: Uint8Array, start: number, end: number, hash: number): string {
+  const known = recentTexts[hash] as string
+  let at = start
+  if (known.length === end - start) while (at < end && known.charCodeAt(at - start) === bytes[at]) at++
+  return at === end && at > start ? known : (recentTexts[hash] = asciiText(bytes, start, end))
 }

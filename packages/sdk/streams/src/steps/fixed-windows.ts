@@ -4,6 +4,7 @@ import { NO_HEADERS, Row } from '../row.ts'
 import type { WindowKey } from '../task/keys.ts'
 import { isEmpty } from '../task/step-context.ts'
 import { PARTLY_EMITTED } from '../task/step-error.ts'
+import type { OwnStore } from '../task/store.ts'
 import { RefusedError } from '../task/topic-limits.ts'
 import { closingTimers } from './closing-timers.ts'
 import type { WindowBounds } from './window-bounds.ts'
@@ -39,7 +40,7 @@ export function windowQueryResult({ result }: CombinedAggregate<unknown>): (stat
 export function fixedWindows(step: WindowStep, bounds: WindowBounds): OperatorFactory {
   const { combined } = step
   return (context) => {
-    const states = context.store<WindowKey, States>(step.store)
+    const states = context.store(step.store) as OwnStore<WindowKey, States>
     const emit = context.output()
     const emitResult = ({ key, start }: WindowKey, state: States, from: Pick<Row, 'timestamp' | 'headers'>): void =>
       emit(new Row(key, { key, start, end: bounds.endOf(start), ...combined.result(state) }, from))
@@ -77,14 +78,15 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): OperatorFa
         if (start > Number.MAX_SAFE_INTEGER && bounds.startBefore(start) === start)
           throw new RangeError(`the timestamp ${row.timestamp} is too large for windows: it must be in milliseconds`)
         const at = { key: row.key, start }
-        const { value: before, timestamp: time } = states.entry(at)
+        const entry = states.entry(at)
+        const before = entry.value
         if (before !== undefined && CLOSED in before) continue
         isLate = false
         try {
           const after = combined.add(before, row.value)
-          const timestamp = context.resultTime(row.timestamp, time)
+          const timestamp = context.resultTime(row.timestamp, entry.timestamp)
           if (before === undefined) setTimer(end, row.key)
-          states.set(at, after, timestamp)
+          states.replace(entry, after, timestamp)
           hasStored = true
           if (step.emit === 'onChange') emitResult(at, after, { timestamp, headers: row.headers })
         } catch (error) {

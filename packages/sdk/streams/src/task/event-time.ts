@@ -151,17 +151,18 @@ export interface PartitionOptions {
 
 /** The watermark of a partition of an input topic: the highest event time that its records have reached. */
 export class InputWatermark implements Watermark {
-  time: number
+  // V8 updates a time in place only if its field has never been undefined, so each has an initializer.
+  time: number = -Infinity
   isIdle = false
   clock = -Infinity
   upcoming = -Infinity
   readonly next = Infinity
   readonly delayMs = 0
   /** When the partition becomes idle, unless a record arrives first. */
-  idleAt: number
+  idleAt: number = Infinity
   private readonly idleMs: number
   /** How far the watermark was behind the clock when the last record arrived. */
-  private lagMs: number
+  private lagMs = Infinity
   /** The lag from before the task started, or null once the startup backlog has been read. */
   private backlogLagMs: number | null
   private readonly trustsTimestamps: boolean
@@ -375,7 +376,7 @@ export class StepWatermark implements Watermark {
   private readonly timing: StepTiming
   private input: Watermark
   /** The highest input watermark so far. It does not go back when an idle input resumes with older records. */
-  private highestInput: number
+  private highestInput = -Infinity
   private closedTime = -Infinity
   /** One entry per row in an asynchronous call, oldest first. `time` is the input watermark when the row arrived. */
   private readonly holds = new Set<{ readonly time: number }>()

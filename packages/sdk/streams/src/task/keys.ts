@@ -1,5 +1,5 @@
 import { asciiText } from '@millrace/client/internal'
-import type { Format, FormatContext, ReaderSchema } from '@millrace/client'
+import { type Format, type FormatContext, type ReaderSchema, text } from '@millrace/client'
 import { SmallJson } from '../json/small-json.ts'
 import { forState } from './state-format.ts'
 import { asBytes } from './topic-limits.ts'
@@ -71,10 +71,11 @@ export function plainKeys<K>(given: Format<K>): KeyCodec<K> {
 
 export function windowKeys<K>(given: Format<K>): KeyCodec<WindowKey<K>> {
   const format = SmallJson.for(forState(given))
+  const encode = reusingBytes(format, (key, context: FormatContext) => format.encode(key, context))
   return {
     group: ({ start }) => start,
     id: ({ key }) => toKeyId(key, format),
-    encode: ({ key, start }, context) => withNumbers(format.encode(key, context), start),
+    encode: ({ key, start }, context) => withNumbers(encode(key, context), start),
     decode: (bytes, context) => {
       const at = bytes.length - 8
       return { key: format.decode(bytes.subarray(0, at), context), start: readInt64(bytes, at) }
@@ -126,6 +127,25 @@ export function idKeys<K>(given: Format<K>): KeyCodec<IdKey<K>> {
     recordKey: ({ key }) => key,
     format,
     suffixBytes: ID_BYTES,
+  }
+}
+
+/**
+ * Wraps a function that encodes keys, so that a run of equal keys is encoded once and shares its bytes. That applies
+ * only to strings and numbers in a built-in format, whose bytes depend on nothing else.
+ */
+export function reusingBytes<K, B, C = void>(
+  format: Format<K>,
+  encode: (key: K, context: C) => B,
+): (key: K, context: C) => B {
+  if ((format as Format<unknown>) !== text && !(format instanceof SmallJson)) return encode
+  let lastKey: unknown = Number.NaN
+  let lastBytes: B
+  return (key, context) => {
+    if (typeof key !== 'string' && typeof key !== 'number') return encode(key, context)
+    if (key !== lastKey) lastBytes = encode(key, context)
+    lastKey = key
+    return lastBytes
   }
 }
 
@@ -192,7 +212,7 @@ function withNumbers(key: Uint8Array, start: number, part?: number): Uint8Array 
   bytes.set(key)
   // Writing two 32-bit halves is faster than using a bigint.
   bytes.writeInt32BE(Math.floor(start / HALF), key.length)
-  bytes.writeUInt32BE(start >>> 0, key.length + 4)
+  bytes.writeInt32BE(start | 0, key.length + 4)
   if (part !== undefined) bytes.writeInt32BE(part, key.length + 8)
   return bytes
 }

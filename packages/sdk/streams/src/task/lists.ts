@@ -56,7 +56,7 @@ export class Lists<K, T> {
     const items = end?.items ?? []
     if (items.length < ITEMS_PER_CHUNK)
       try {
-        this.store.set({ key, start, part: last }, { items: [...items, item], last }, item.time)
+        this.store.set({ key, start, part: last }, { items: items.toSpliced(items.length, 0, item), last }, item.time)
         return head === undefined
       } catch (error) {
         // Large items can reach the size limit before the part is full. Start a new part in that case.

@@ -4,6 +4,7 @@ import { SmallJson } from '../json/small-json.ts'
 import { Row, Tombstone } from '../row.ts'
 import { isTrue } from '../steps/stateless.ts'
 import { encodeAsRead } from './as-read.ts'
+import { reusingBytes } from './keys.ts'
 import { ADDED_TERMS, OLD_VALUE, REMOVED_TERMS, TOMBSTONE, withoutDescriptions } from './source.ts'
 import type { PendingWork } from './step-context.ts'
 import type { OutputRecord } from './task-options.ts'
@@ -70,8 +71,9 @@ function writesTombstone({ tombstones }: SinkNode, key: unknown): boolean {
 }
 
 function resultWriter(node: SinkNode, { send, limits, now, inputKey }: Destination): (row: Row) => void {
+  const encode = encoder(node)
   return (row) => {
-    const record = encode(node, row, inputKey())
+    const record = encode(row, inputKey())
     refuse(node, rejectionReason(limits(), record, now()))
     send(record)
   }
@@ -85,14 +87,14 @@ function resultWriter(node: SinkNode, { send, limits, now, inputKey }: Destinati
  * again when it is retracted, and vice versa. This way, downstream steps subtract exactly the values that they added.
  */
 function changeWriter(node: SinkNode, { send, limits, now }: Destination): (row: Row) => void {
+  const encode = encoder(node)
   const write = (row: Row): void => {
     const accepted = limits()
-    const record = withAnyTime(encode(node, row), accepted, now())
+    const time = now()
+    const record = withAnyTime(encode(row, null), accepted, time)
     let bytes = (record.key?.length ?? 0) + (record.value?.length ?? 0) + INTERNAL_BYTES
-    for (const { key, value } of record.headers)
-      if (key === OLD_VALUE) bytes += value?.length ?? 0
-      else if (key.startsWith(ADDED_TERMS) || key.startsWith(REMOVED_TERMS)) bytes += key.length + (value?.length ?? 0)
-    refuse(node, sizeRefusal(accepted, bytes) ?? rejectionReason(accepted, record, now()))
+    if (record.headers.length > 0) bytes += changeBytes(record.headers)
+    refuse(node, sizeRefusal(accepted, bytes) ?? rejectionReason(accepted, record, time))
     send(record)
   }
   const isWritten = (row: Row): boolean => {
@@ -115,6 +117,15 @@ function changeWriter(node: SinkNode, { send, limits, now }: Destination): (row:
   }
 }
 
+/** The size of the headers that describe a table change. */
+function changeBytes(headers: OutputRecord['headers']): number {
+  let bytes = 0
+  for (const { key, value } of headers)
+    if (key === OLD_VALUE) bytes += value?.length ?? 0
+    else if (key.startsWith(ADDED_TERMS) || key.startsWith(REMOVED_TERMS)) bytes += key.length + (value?.length ?? 0)
+  return bytes
+}
+
 function refuse({ topic }: SinkNode, problem: string | null): void {
   if (problem !== null) throw new RefusedError(`the record for ${topic} ${problem}`)
 }
@@ -129,30 +140,32 @@ function prepare({ topic, role, key, value }: SinkNode, row: Row): Promise<unkno
   return missing.length === 0 ? undefined : Promise.all(missing)
 }
 
-function encode(
-  { topic, role, key, value, partitionOf, partitionKey }: SinkNode,
-  row: Row,
-  inputKey: Uint8Array | null = null,
-): OutputRecord {
-  const { timestamp } = row
-  const isObject = typeof row.key === 'object' && row.key !== null
-  const partition = partitionOf?.(row.key)
-  const old = role === 'repartition' ? row.old : null
-  let headers = withoutDescriptions(row.headers, { key, value })
-  if (old !== null) headers = [...headers, { key: OLD_VALUE, value: encodeField(old, value, { topic, part: 'value' }) }]
-  else if (row.value === null && role === 'repartition' && row instanceof Tombstone)
-    headers = [...headers, { key: TOMBSTONE, value: null }]
-  return {
-    topic,
-    key: key === text && isAsciiOf(row.key, inputKey) ? inputKey : encodeField(row.key, key, { topic, part: 'key' }),
-    value:
-      row.value === null || row.bytes === null
-        ? encodeField(row.value, value, { topic, part: 'value' })
-        : asBytes(encodeAsRead(row.value, value, { read: row.bytes, context: { topic, part: 'value' } })),
-    headers,
-    timestamp,
-    partition,
-    partitionKey: isObject ? partitionKey?.encode(row.key, { topic, part: 'key' }) : undefined,
+function encoder(node: SinkNode): (row: Row, inputKey: Uint8Array | null) => OutputRecord {
+  const { topic, key, value, partitionOf, partitionKey } = node
+  const isInternal = node.role === 'repartition'
+  const keyContext: FormatContext = { topic, part: 'key' }
+  const context: FormatContext = { topic, part: 'value' }
+  const encodeKey = reusingBytes(key, (own) => encodeField(own, key, keyContext))
+  return (row, inputKey) => {
+    const isObject = typeof row.key === 'object' && row.key !== null
+    const partition = partitionOf?.(row.key)
+    const old = isInternal ? row.old : null
+    let headers = withoutDescriptions(row.headers, node)
+    if (old !== null) headers = [...headers, { key: OLD_VALUE, value: encodeField(old, value, context) }]
+    else if (row.value === null && isInternal && row instanceof Tombstone)
+      headers = [...headers, { key: TOMBSTONE, value: null }]
+    return {
+      topic,
+      key: key === text && isAsciiOf(row.key, inputKey) ? inputKey : encodeKey(row.key),
+      value:
+        row.value === null || row.bytes === null
+          ? encodeField(row.value, value, context)
+          : asBytes(encodeAsRead(row.value, value, { read: row.bytes, context })),
+      headers,
+      timestamp: row.timestamp,
+      partition,
+      partitionKey: isObject ? partitionKey?.encode(row.key, keyContext) : undefined,
+    }
   }
 }
 

@@ -224,21 +224,21 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
 }
 
 /** Decodes a record. Returns null for a tombstone that a stream skips. Throws what the formats throw. */
-export function readRow(
-  { role, key, value, at, skipsTombstones }: SourceNode,
-  record: ConsumedRecord,
-  now: number,
-): Row | null {
+export function readRow(node: SourceNode, record: ConsumedRecord, now: number): Row | null {
+  const { role, at } = node
   const isTombstone = record.value === null && role === 'stream'
-  if (isTombstone && (skipsTombstones === true || record.key === null)) return null
-  const decoded = { key: decodePart(record, 'key', key), value: decodePart(record, 'value', value) }
-  const bytes = isJson(value) ? record.value : null
-  if (role === 'repartition') return repartitionedRow({ key: decoded.key, value: decoded.value, bytes }, value, record)
-  const headers = record.headers.length === 0 ? record.headers : withoutDescriptions(record.headers, { key, value })
-  if (isTombstone) return new Tombstone(decoded.key, { timestamp: record.timestamp, headers })
-  const timestamp =
-    at === 'timestamp' ? record.timestamp : at === 'arrival' ? now : toEventTime(at(decoded.value, headers))
-  return new Row(decoded.key, decoded.value, { timestamp, headers, value: decoded.value, bytes })
+  if (isTombstone && (node.skipsTombstones === true || record.key === null)) return null
+  const key = decodePart(record, 'key', node.key)
+  const value = decodePart(record, 'value', node.value)
+  const bytes = isJson(node.value) ? record.value : null
+  if (role === 'repartition')
+    return record.headers.length === 0
+      ? new Row(key, value, { timestamp: record.timestamp, headers: record.headers, value, bytes })
+      : repartitionedRow({ key, value, bytes }, node.value, record)
+  const headers = withoutDescriptions(record.headers, node)
+  if (isTombstone) return new Tombstone(key, { timestamp: record.timestamp, headers })
+  const timestamp = at === 'timestamp' ? record.timestamp : at === 'arrival' ? now : toEventTime(at(value, headers))
+  return new Row(key, value, { timestamp, headers, value, bytes })
 }
 
 function decodePart(record: ConsumedRecord, part: 'key' | 'value', format: Format<unknown>): unknown {

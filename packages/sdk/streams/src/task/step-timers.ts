@@ -108,6 +108,8 @@ export class StepTimers {
   /** Emits the results that are due, and only then deletes state. Returns the time of the next event-time timer. */
   fireDue(): number {
     const { due } = this.watermark
+    const next = this.nextOf(this.queues.event)
+    if (next > due && this.nextOf(this.queues.records) > this.safeWatermark) return next
     this.fire('event', due)
     if (this.next('event') > due) this.fire('records', this.safeWatermark)
     return this.next('event')

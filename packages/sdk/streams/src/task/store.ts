@@ -29,6 +29,12 @@ export interface Store<K, V> {
   checkAgain?(key: K): void
 }
 
+/** A store that belongs to the task, unlike that of a global table. */
+export interface OwnStore<K, V> extends Store<K, V> {
+  /** Like `set`, but saves the lookup. `entry` must be from the store's latest call. */
+  replace(entry: StoreEntry<V>, value: V, timestamp: number): void
+}
+
 export interface StoreEntry<V> extends StoredDetails {
   readonly value: V | undefined
   /** Whether the key has changed since the last commit. */
@@ -183,7 +189,7 @@ export class UnstorableError extends Error {
  * Unchanged entries are cached in two generations. When `recent` is full, it becomes `older`, and the previous `older`
  * is discarded.
  */
-export class TaskStore<K, V> implements Store<K, V> {
+export class TaskStore<K, V> implements OwnStore<K, V> {
   readonly spec: StoreSpec<K, V>
   readonly keepsHeaders: boolean
   private readonly readCommitted: ReadCommitted
@@ -268,6 +274,10 @@ export class TaskStore<K, V> implements Store<K, V> {
     // The stored value is about to be replaced, so it is read only if a failed check has to restore it.
     const entry = this.load(key, this.checks ? this.readCommitted : null)
     this.change(entry, value, timestamp, this.keepsHeaders ? headers : undefined)
+  }
+
+  replace(entry: StoreEntry<V>, value: V, timestamp: number): void {
+    this.change(entry as Entry<K, V>, value, timestamp)
   }
 
   delete(key: K, timestamp: number): void {
@@ -425,7 +435,7 @@ class Entries<K, V> {
   /** Adds an entry. Its key must not be present yet. */
   add(group: string | number, id: string | number, entry: Entry<K, V>): void {
     this.bytes += entry.bytes
-    const entries = this.groups.get(group)
+    const entries = (group === this.lastGroup ? this.last : undefined) ?? this.groups.get(group)
     if (entries === undefined) this.groups.set(group, new Map([[id, entry]]))
     else entries.set(id, entry)
   }

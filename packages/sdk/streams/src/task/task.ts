@@ -16,7 +16,7 @@ import { Redeliveries } from './redeliveries.ts'
 import { sinkOperator } from './sink.ts'
 import { firstRecord, joinedFirst, Source } from './source.ts'
 import type { PendingWork, StepContext } from './step-context.ts'
-import { StepError, StepErrors } from './step-error.ts'
+import { type Guarded, StepError, StepErrors } from './step-error.ts'
 import { StepTimers } from './step-timers.ts'
 import { type ReadCommitted, type Store, TaskStore } from './store.ts'
 import type { TaskHost, TaskOptions, TaskCommit } from './task-options.ts'
@@ -126,6 +126,7 @@ export class Task {
 
   /** Picks the record to process next. `heads` holds the next record of each topic that has one and is not `held`. */
   first(heads: readonly ConsumedRecord[], held?: readonly string[]): ConsumedRecord | undefined {
+    if (heads.length === 1 && this.sources.length === 1) return heads[0]
     // The end of another task's batch shows nothing about the next record of its topic.
     for (const head of heads) if (isForeign(head)) return head
     if (this.sources.length > 1) for (const source of this.sources) source.noteEnd(heads, this.clock, held)
@@ -299,7 +300,7 @@ export class Task {
    * downstream operators.
    */
   private operators(options: TaskOptions): Receivers {
-    const receivers = new Map<string, Receive>()
+    const receivers = new Map<string, Guarded>()
     const { errors, host } = this
     for (const { name } of options.subTopology.steps) this.stepCounters[name] = {}
     for (const node of options.subTopology.nodes.toReversed())
@@ -320,7 +321,7 @@ export class Task {
     return receivers
   }
 
-  private step(node: StepNode, receivers: Receivers, options: TaskOptions): Receive {
+  private step(node: StepNode, receivers: Receivers, options: TaskOptions): Guarded {
     const { errors, host, jobs } = this
     // The watermark is undefined for steps that do not track time, such as `map`. The cast is safe, because those steps
     // never access it.

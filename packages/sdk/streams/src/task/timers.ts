@@ -94,7 +94,7 @@ export class TimerQueue implements Timers {
    * duplicates.
    */
   private firing = -Infinity
-  private readonly fired = new Set<string>()
+  private readonly fired = new Set<string | number>()
 
   constructor(clock: TimerClock, deps: TimerQueueDeps) {
     const { store, scan, jobs, onTimer, mustPause = () => false, keyId = keyText } = deps
@@ -191,8 +191,9 @@ export class TimerQueue implements Timers {
     let timer: Item<unknown> | undefined
     let next = Infinity
     for (let at = 0; at < items.length && next > cursor.time; at++) {
-      const [item, bit] = [items[at] as Item<unknown>, 1 << (at & 31)]
+      const bit = 1 << (at & 31)
       if (((at < 32 ? cursor.low : cursor.high) & bit) !== 0) continue
+      const item = items[at] as Item<unknown>
       if (timer !== undefined || item.time > cursor.time) next = Math.min(next, item.time)
       else {
         timer = item
@@ -227,9 +228,14 @@ export class TimerQueue implements Timers {
   private isFirst({ time, value: key, mark }: Item<unknown>): boolean {
     if (time !== this.firing) this.fired.clear()
     this.firing = time
-    const id = typeof key === 'string' ? `${mark} "${key}` : `${mark} ${this.keyId(key)}`
-    if (this.fired.has(id)) return false
-    this.fired.add(id)
-    return true
+    const { size } = this.fired
+    return this.fired.add(this.idOf(key, mark)).size > size
+  }
+
+  /** Most keys are their own IDs, which saves building and hashing a string. The other IDs start with a NUL. */
+  private idOf(key: unknown, mark: number): string | number {
+    if (mark === 0 && (typeof key === 'string' ? key.charCodeAt(0) !== 0 : Number.isFinite(key)))
+      return key as string | number
+    return `\0${mark} ${this.keyId(key)}`
   }
 }

@@ -70,8 +70,10 @@ const BATCH_HEADER_BYTES = 61
 export function batchBytes({ key, value, headers }: Omit<RecordContent, 'timestamp'>): number {
   // The attributes, the timestamp and the offset have a byte each.
   let bytes = 3 + withLength(key?.length ?? 0) + withLength(value?.length ?? 0) + lengthBytes(headers.length)
-  for (const header of headers)
-    bytes += withLength(Buffer.byteLength(header.key)) + withLength(header.value?.length ?? 0)
+  // Iterating over a frozen array is slow, even if it is empty.
+  if (headers.length > 0)
+    for (const header of headers)
+      bytes += withLength(Buffer.byteLength(header.key)) + withLength(header.value?.length ?? 0)
   return BATCH_HEADER_BYTES + withLength(bytes)
 }
 
@@ -81,7 +83,7 @@ function withLength(bytes: number): number {
 
 /** Returns the size of a length encoded as a signed varint. */
 function lengthBytes(length: number): number {
-  return Math.ceil((33 - Math.clz32(length)) / 7)
+  return ((39 - Math.clz32(length)) / 7) | 0
 }
 
 /**

@@ -63,6 +63,12 @@ it('encodes as json() does', async () => {
   )
 })
 
+it('reads more different strings than it remembers', () => {
+  const format = new SmallJson()
+  const texts = Array.from({ length: 3000 }, (_, at) => (at % 100 === 0 ? '' : `${at % 700}`))
+  expect(texts.map((text) => format.decode(Buffer.from(`"${text}"`)))).toEqual(texts)
+})
+
 it('handles a typical record without falling back to json()', () => {
   const value = { type: 'bid', price: -10.25, isOpen: true, note: null, time: 1_767_225_600_001 }
   const bytes = json().encode(value)

@@ -138,6 +138,7 @@ export class Input {
   consume(): void {
     const records = this.batches[0]?.records ?? []
     this.offset = (records[this.at++] as ConsumedRecord).offset + 1
+    if (!this.isMerged && this.at < records.length) return
     this.deps.order?.shift(this.partition)
     if (this.at === records.length) {
       this.batches.shift()
