@@ -1,7 +1,7 @@
 // Hand-written codecs for the hot replication messages: append, ack and progress. They need no lookup tables and
 // allocate no objects for 64-bit integers. Other messages and unexpected bytes fall back to the declarations in
 // `replication.ts`.
-import { assert } from '@millrace/base'
+import { assert, totalLength } from '@millrace/base'
 import type { TypeOf } from './proto-message.ts'
 import { type Ack, type AppendMessage, FollowerFrame, LeaderFrame, type ProgressMessage } from './replication.ts'
 
@@ -67,8 +67,7 @@ export function decodeFollowerFrame(bytes: Uint8Array): FollowerFrame {
 
 /** Encodes an append up to the first byte of its batches, which come last. */
 function appendHead({ session, baseOffset, highWatermark, logStart, more, batches }: Append): Uint8Array {
-  let batchBytes = 0
-  for (const part of batches) batchBytes += part.length
+  const batchBytes = totalLength(batches)
   const offsets = numberBytes(baseOffset) + numberBytes(highWatermark) + numberBytes(logStart)
   const head = numberBytes(session) + offsets + numberBytes(Number(more)) + 1 + varintBytes(batchBytes)
   const to = new FieldWriter(1 + varintBytes(head + batchBytes) + head)

@@ -1,4 +1,4 @@
-import { ErrorCode, type World, assert } from '@millrace/base'
+import { ErrorCode, type World, assert, totalLength } from '@millrace/base'
 import { lastOffsetDelta, leaderEpoch, nextOffset, recordCount } from '@millrace/records'
 import type { AppendMessage, TypeOf } from '@millrace/rpc'
 import type { PartitionLog } from '@millrace/storage'
@@ -254,7 +254,7 @@ function split(all: StagedAppend, count: number): [StagedAppend, StagedAppend | 
   if (count >= all.batches.length) return [all, null]
   const batches = all.batches.slice(0, count)
   const last = batches.at(-1) as Uint8Array
-  const bytes = batches.reduce((sum, batch) => sum + batch.length, 0)
+  const bytes = totalLength(batches)
   const endOffset = nextOffset(last, 0)
   return [
     { ...all, batches, bytes, endOffset, lastEpoch: leaderEpoch(last, 0), logStart: Math.min(all.logStart, endOffset) },

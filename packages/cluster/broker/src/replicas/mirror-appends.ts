@@ -1,4 +1,4 @@
-import { ErrorCode, type World } from '@millrace/base'
+import { ErrorCode, type World, totalLength } from '@millrace/base'
 import { baseOffset, nextOffset, setLeaderEpoch, clearDeleteHorizon, hasDeleteHorizon } from '@millrace/records'
 import type { MirrorSource } from '@millrace/settings'
 import type { ProducerView } from '@millrace/transactions'
@@ -149,7 +149,7 @@ export class MirrorAppends implements CopiedLog, LoadedLog {
     if (error !== ErrorCode.NONE) return error
     if (!isAllowed) return ErrorCode.POLICY_VIOLATION
     if (replica.unwritable || replica.directory.unwritableReason !== null) return ErrorCode.KAFKA_STORAGE_ERROR
-    const bytes = batches.reduce((sum, batch) => sum + batch.length, 0)
+    const bytes = totalLength(batches)
     if (this.log.appendsBlocked || replica.log.truncating) return ErrorCode.REQUEST_TIMED_OUT
     if (this.hasTurn || replica.log.admit(bytes, bytes) >= bytes) return ErrorCode.NONE
     this.waitingBytes = bytes

@@ -53,8 +53,8 @@ interface FrameHolder {
 }
 
 /**
- * A batch that waits for the disk keeps its whole frame in memory, but the leader's flow control counts only the batch.
- * Waiting batches are therefore copied out if they make up less than this fraction of their frame.
+ * A batch that waits for the disk keeps its frame's whole buffer in memory, but the leader's flow control counts only
+ * the batch. Waiting batches are therefore copied out if they make up less than this fraction of that buffer.
  */
 const MIN_HELD_SHARE = 1 / 16
 
@@ -216,7 +216,7 @@ export class FollowerStream {
       const session = this.sessions.get(append.session)
       if (session === undefined) continue
       const { replicated } = session.replica
-      const isCopied = replicated.isWaiting && appendBytes(append) < bytes.length * MIN_HELD_SHARE
+      const isCopied = replicated.isWaiting && appendBytes(append) < bytes.buffer.byteLength * MIN_HELD_SHARE
       const problem = this.stage(session, isCopied ? withCopiedBatches(append) : append)
       if (problem !== null) this.reject(session, problem)
       else if (!isCopied) holders.push({ replicated, until: replicated.stagedCount })

@@ -1,4 +1,4 @@
-import { LIMITS } from '@millrace/base'
+import { LIMITS, totalLength } from '@millrace/base'
 import type { PartitionMessage } from '@millrace/replication'
 import { type AppendMessage, encodeLeaderFrame, type LeaderFrame, type TypeOf } from '@millrace/rpc'
 
@@ -103,7 +103,7 @@ function* split(frame: LeaderFrame): Generator<LeaderFrame> {
 }
 
 export function appendBytes({ batches }: Append): number {
-  return batches.reduce((sum, part) => sum + part.length, 0)
+  return totalLength(batches)
 }
 
 function* splitAppend(message: Append): Generator<Append> {

@@ -1,6 +1,6 @@
 // Reads and writes that bypass the page cache, on Linux.
 import { constants } from 'node:fs'
-import { concatInto } from '@millrace/base'
+import { concatInto, totalLength } from '@millrace/base'
 import type { FileCalls } from './file-calls.ts'
 
 /** `O_DIRECT` needs positions, lengths and addresses that are multiples of the device's block size. */
@@ -65,8 +65,7 @@ export class DirectWriter {
    */
   write(at: number, parts: readonly Uint8Array[], done: (error: Error | null, count: number | null) => void): void {
     const { direct } = this
-    let bytes = 0
-    for (const part of parts) bytes += part.length
+    const bytes = totalLength(parts)
     const isAligned = at % BLOCK_BYTES === 0 && bytes % BLOCK_BYTES === 0
     if (direct === 'unsupported' || !isAligned || bytes > BUFFER_BYTES) return done(null, null)
     if (direct === 'unopened') return this.open(() => this.write(at, parts, done))

@@ -1,4 +1,4 @@
-import { IoError } from '@millrace/base'
+import { IoError, totalLength } from '@millrace/base'
 import type { Done, File, OpenMode } from '@millrace/base'
 import { closedError } from '../io-error.ts'
 import type { MemoryNode, MemorySpace } from './memory-space.ts'
@@ -24,8 +24,7 @@ export class MemoryFile implements File {
 
   appendBlocking(parts: readonly Uint8Array[]): void {
     this.checkWritable()
-    let total = 0
-    for (const part of parts) total += part.length
+    const total = totalLength(parts)
     if (total === 0) return
     this.take(total)
     for (const part of parts) this.node.bytes.append(part)
@@ -40,8 +39,7 @@ export class MemoryFile implements File {
   private writeBlocking(at: number, parts: readonly Uint8Array[]): IoError | null {
     if (this.closed) return closedError(this.path)
     if (this.mode !== 'overwrite') return new IoError('EACCES', this.path, 'the file is not open for overwriting')
-    let total = 0
-    for (const part of parts) total += part.length
+    const total = totalLength(parts)
     if (at + total > this.size && !this.node.bytes.released && !this.space.take(at + total - this.size))
       return new IoError('ENOSPC', this.path, 'the disk is full')
     let to = at

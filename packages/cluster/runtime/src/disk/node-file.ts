@@ -1,12 +1,14 @@
 import { fstatSync, futimesSync } from 'node:fs'
 import { setImmediate } from 'node:timers'
-import { IoError } from '@millrace/base'
+import { IoError, totalLength } from '@millrace/base'
 import type { Done, File, OpenMode } from '@millrace/base'
 import { closedError, ioError } from '../io-error.ts'
 import type { System } from '../system.ts'
 import { DirectWriter, readDirect } from './direct-io.ts'
 import type { FileCalls } from './file-calls.ts'
 import { advise, deviceReadBytes } from './page-cache.ts'
+
+const lastByte = Buffer.alloc(1)
 
 /**
  * An open file. Appends and truncations only change the page cache, so they are made as synchronous system calls, which
@@ -52,7 +54,9 @@ export class NodeFile implements File {
   sizeBlocking(): number {
     if (this.closing !== null) throw closedError(this.path)
     try {
-      return fstatSync(this.fd).size
+      // Reading the last byte is much cheaper than `fstat`, after which Linux also journals the next write's timestamp.
+      const isWhole = this.length === 0 || this.calls.readSync(this.fd, lastByte, 0, 1, this.length - 1) === 1
+      return isWhole ? this.length : fstatSync(this.fd).size
     } catch (cause) {
       throw ioError(this.path, cause)
     }
@@ -60,8 +64,7 @@ export class NodeFile implements File {
 
   appendBlocking(parts: readonly Uint8Array[]): void {
     this.checkWritable()
-    let total = 0
-    for (const part of parts) total += part.length
+    const total = totalLength(parts)
     if (total === 0) return
     try {
       this.writeAll(parts, total)
@@ -219,8 +222,7 @@ export class NodeFile implements File {
   }
 
   private writePiece(at: number, parts: readonly Uint8Array[], done: (error: IoError | null) => void): void {
-    let left = 0
-    for (const part of parts) left += part.length
+    const left = totalLength(parts)
     const written = (error: Error | null, count: number | null): void => {
       if (error !== null) return done(ioError(this.path, error))
       if (count === null) return this.calls.writev(this.fd, parts, at, written)

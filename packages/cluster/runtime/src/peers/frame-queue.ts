@@ -1,5 +1,5 @@
-import { assert } from '@millrace/base'
-import { encodePieces, PREFIX_BYTES, totalLength } from './grpc-messages.ts'
+import { assert, totalLength } from '@millrace/base'
+import { encodePieces, PREFIX_BYTES, writePrefix } from './grpc-messages.ts'
 import { MAX_FRAME_BYTES } from './peer-service.ts'
 
 /**
@@ -10,6 +10,8 @@ import { MAX_FRAME_BYTES } from './peer-service.ts'
 export const HIGH_WATER_BYTES = 256 * 1024
 /** `drained` is called when the queue shrinks to this many bytes or fewer. */
 export const LOW_WATER_BYTES = 32 * 1024
+
+const prefix = Buffer.alloc(PREFIX_BYTES)
 
 /** The gRPC call that sends the frames. */
 export interface FrameSink {
@@ -22,6 +24,8 @@ export interface MessageSink {
   readonly destroyed: boolean
   /** Called before the first write, with the size of all messages that went through grpc-js. */
   takeOver(sentBytes: number): void
+  /** Copies and sends a whole message, if it is small and nothing is queued. Returns whether it did. */
+  tryWrite(parts: readonly Uint8Array[]): boolean
   /** Takes a piece of a message. Only the last piece has a callback. */
   write(bytes: Uint8Array, written?: (error?: Error | null) => void): void
 }
@@ -88,7 +92,9 @@ export class FrameQueue {
     // Drop the frame if grpc-js has closed the stream. No error is needed, because grpc-js is about to report that the
     // call has ended.
     if (!stream.writable) return false
-    this.count(totalLength(parts))
+    const length = totalLength(parts)
+    if (stream.tryWrite([writePrefix(prefix, length), ...parts])) return !this.full
+    this.count(length)
     const pieces = encodePieces(parts)
     const written = (error?: Error | null): void => {
       // Free the memory only after a successful write. If the stream broke, the write is reported as cancelled, but the

@@ -1,6 +1,6 @@
 // gRPC message framing on an HTTP/2 stream: a one-byte compression flag, a four-byte length, and the content.
 import { status } from '@grpc/grpc-js'
-import { allocateMessage, borrow, concatInto, copyUnlessInPlace, recycle } from '@millrace/base'
+import { allocateMessage, borrow, concatInto, copyUnlessInPlace, recycle, totalLength } from '@millrace/base'
 import type { ChunkReceiver } from '../streams/socket-reads.ts'
 import { MAX_FRAME_BYTES } from './peer-service.ts'
 
@@ -11,7 +11,11 @@ const EMPTY = new Uint8Array(0)
 
 /** Copies the first parts of a frame of `length` bytes into a message, which the caller may `recycle`. */
 export function encodeMessage(parts: readonly Uint8Array[], length: number = totalLength(parts)): Uint8Array {
-  const message = copyParts(parts, PREFIX_BYTES)
+  return writePrefix(copyParts(parts, PREFIX_BYTES), length)
+}
+
+/** Starts the message with the prefix for a frame of `length` bytes, and returns it. */
+export function writePrefix(message: Uint8Array, length: number): Uint8Array {
   message[0] = 0
   for (let at = 1; at < PREFIX_BYTES; at++) message[at] = length >>> (32 - 8 * at)
   return message
@@ -45,15 +49,12 @@ export function encodePieces(parts: readonly Uint8Array[]): MessagePiece[] {
   return pieces
 }
 
-export function totalLength(parts: readonly Uint8Array[]): number {
-  let length = 0
-  for (const part of parts) length += part.length
-  return length
+function copyParts(parts: readonly Uint8Array[], at: number): Uint8Array {
+  return concatInto(allocateMessage(at + totalLength(parts), allocate), parts, at)
 }
 
-function copyParts(parts: readonly Uint8Array[], at: number): Uint8Array {
-  const memory = allocateMessage(at + totalLength(parts), (size) => Buffer.allocUnsafe(size))
-  return concatInto(memory, parts, at)
+function allocate(bytes: number): Uint8Array {
+  return Buffer.allocUnsafe(bytes)
 }
 
 /** Receives the messages of a stream. */
@@ -64,7 +65,7 @@ export interface MessageReceiver {
   invalid(code: status, details: string): void
 }
 
-/** Splits an uncompressed stream into messages, each in memory of its own. */
+/** Splits an uncompressed stream into messages. Small ones share a buffer of Node's pool. */
 export class MessageReader implements ChunkReceiver {
   private readonly receiver: MessageReceiver
   private prefixBytes = 0
@@ -116,8 +117,8 @@ export class MessageReader implements ChunkReceiver {
   /** Allocates in proportion to what the peer has sent, so that a length prefix alone costs no memory. */
   private grow(): void {
     const bytes = Math.min(this.length, 4 * this.receivedBytes)
-    const larger = allocateMessage(bytes, (size) => Buffer.allocUnsafeSlow(size))
-    larger.set(this.partial)
+    const larger = allocateMessage(bytes, allocate)
+    if (this.filled > 0) larger.set(this.partial)
     this.partial = larger
   }
 

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
-import type { ByteHandler, ByteStream } from '@millrace/base'
+import { type ByteHandler, type ByteStream, totalLength } from '@millrace/base'
+import { MAX_SMALL_WRITE_BYTES, SmallWriter } from './small-writer.ts'
 import { type ChunkReceiver, readInto } from './socket-reads.ts'
 
 /** `write` returns false when the socket has more than this many unsent bytes. */
@@ -21,7 +22,8 @@ export class TcpStream implements ByteStream, ChunkReceiver {
   readonly remote: string
   private readonly socket: Socket
   private handler: ByteHandler | null = null
-  private isOpen = false
+  /** Null until the stream is open. */
+  private smallWriter: SmallWriter | null = null
   private isEnded = false
   private full = false
   private paused = false
@@ -36,6 +38,10 @@ export class TcpStream implements ByteStream, ChunkReceiver {
 
   get unsentBytes(): number | undefined {
     return countUnsentBytes(this.socket)
+  }
+
+  private get isOpen(): boolean {
+    return this.smallWriter !== null
   }
 
   receive(chunk: Uint8Array): void {
@@ -66,7 +72,7 @@ export class TcpStream implements ByteStream, ChunkReceiver {
   opened(): void {
     const { socket, handler } = this
     if (this.isEnded || handler === null) return
-    this.isOpen = true
+    this.smallWriter = new SmallWriter(socket)
     readInto(socket, this)
     handler.opened()
     socket.on('end', () => this.finish('closed by the other side'))
@@ -79,6 +85,16 @@ export class TcpStream implements ByteStream, ChunkReceiver {
       if (written !== undefined) setImmediate(written)
       return !this.isEnded && !this.full
     }
+    const { socket, smallWriter } = this
+    if (smallWriter !== null && written === undefined && totalLength(parts) <= MAX_SMALL_WRITE_BYTES) {
+      for (const part of parts) smallWriter.add(part)
+      smallWriter.flush()
+    } else this.writeToStream(parts, written)
+    if (socket.writableLength > HIGH_WATER_BYTES) this.full = true
+    return !this.full
+  }
+
+  private writeToStream(parts: readonly Uint8Array[], written: (() => void) | undefined): void {
     const { socket } = this
     const last = parts.length - 1
     if (last > 0) socket.cork()
@@ -86,8 +102,6 @@ export class TcpStream implements ByteStream, ChunkReceiver {
     // Node runs the callback in a later turn, even if the socket is destroyed.
     socket.write(parts[last] as Uint8Array, written)
     if (last > 0) socket.uncork()
-    if (socket.writableLength > HIGH_WATER_BYTES) this.full = true
-    return !this.full
   }
 
   pause(): void {

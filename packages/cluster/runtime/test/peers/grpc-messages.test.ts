@@ -86,6 +86,7 @@ describe('MessageReader', () => {
 describe('FrameQueue', () => {
   class Connection extends Writable {
     readonly takeovers: number[] = []
+    tryWrite = (_parts: readonly Uint8Array[]): boolean => false
     takeOver = (sentBytes: number): void => void this.takeovers.push(sentBytes)
   }
 
@@ -119,6 +120,13 @@ describe('FrameQueue', () => {
     writeOne()
     expect(sent).toEqual(['call 01', 'call 0203', 'stream 00000000020405'])
     expect(stream.takeovers).toEqual([5 + 1 + 5 + 2])
+  })
+
+  test('queues nothing if the connection takes a message at once', () => {
+    const { queue, stream, sent } = slowQueue()
+    stream.tryWrite = (parts) => sent.push(Buffer.concat(parts).toString('hex')) > 0
+    queue.useStream(stream)
+    expect([queue.sendParts([hex('01'), hex('02')]), queue.queuedBytes, sent]).toEqual([true, 0, ['00000000020102']])
   })
 
   test('makes the sender wait while the connection does not write', () => {

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import { Writable } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -78,7 +79,7 @@ test.each(SEEDS)('the writer sends exactly what the changing windows allow, in o
     reader.receive(chunk)
     process.nextTick(done)
   }
-  const writer = new DataWriter(new Writable({ write }))
+  const writer = new DataWriter(new Writable({ write }) as Socket)
   const allow = (streamId: number, bytes: number): void => {
     model[streamId === 0 ? 'connection' : 'stream'] += bytes
     writer.onWindowUpdate(streamId, bytes)
@@ -91,9 +92,15 @@ test.each(SEEDS)('the writer sends exactly what the changing windows allow, in o
       const index = sent.push(message) - 1
       model.waiting += message.length
       const cut = random.below(message.length + 1)
-      writer.add(message.subarray(0, cut))
-      writer.add(message.subarray(cut), () => written.push(index))
-      writer.flush()
+      const [head, tail] = [message.subarray(0, cut), message.subarray(cut)]
+      if (writer.canWriteNow(message.length)) {
+        writer.writeNow([head, tail], null)
+        written.push(index)
+      } else {
+        writer.add(head)
+        writer.add(tail, () => written.push(index))
+        writer.flush()
+      }
     } else {
       model.stream += bytes - model.initial
       model.initial = bytes

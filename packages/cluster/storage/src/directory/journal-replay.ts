@@ -1,4 +1,4 @@
-import { type Disk, type Done, IoError, publishFile } from '@millrace/base'
+import { type Disk, type Done, IoError, publishFile, totalLength } from '@millrace/base'
 import { baseOffset, leaderEpoch, nextOffset, repairCompacted, splitBatches } from '@millrace/records'
 import type { LogSlice } from '../types.ts'
 import { eachLimited, type Step, tryIo } from '../disk/flow.ts'
@@ -89,7 +89,7 @@ class LogReplay {
     // The first segment starts in the middle of this journaled batch. Batches never span segments, so the segments must
     // be left over from before a truncation. Discard them all.
     if (offset < log.logStart) return this.truncate(offset, () => this.append(extent, batches, then))
-    const bytes = batches.reduce((sum, batch) => sum + batch.length, 0)
+    const bytes = totalLength(batches)
     let slice: LogSlice | null = null
     const read: Step = (ended) => {
       slice = log.read(offset, bytes, extent.end, (error, found) => {

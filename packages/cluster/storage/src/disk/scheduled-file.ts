@@ -1,4 +1,4 @@
-import { assert, type Done, type File } from '@millrace/base'
+import { assert, type Done, type File, totalLength } from '@millrace/base'
 import { FileReads } from './file-reads.ts'
 import { FileSyncs, type Writeback } from './file-syncs.ts'
 import type { IoClass } from './io-queues.ts'
@@ -80,7 +80,7 @@ export class ScheduledFile implements File {
 
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void {
     const { io, policy } = this.#view
-    const bytes = parts.reduce((sum, part) => sum + part.length, 0)
+    const bytes = totalLength(parts)
     const run = (ended: Done<void>): void => this.#file.writeAt(at, parts, ended)
     const isCommit = policy.writes === 'commit'
     io.run({ ioClass: policy.writes, isCommit, path: this.path, bytes: () => bytes, run, done: this.#keepOpen(done) })

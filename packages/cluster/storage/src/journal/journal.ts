@@ -8,6 +8,7 @@ import {
   type Timer,
   type World,
   ZERO_UUID,
+  totalLength,
 } from '@millrace/base'
 import { nextOffset } from '@millrace/records'
 import type { DiskSpace } from '../disk/disk-space.ts'
@@ -375,7 +376,7 @@ export class Journal {
     if (position === null) return this.rollFile(group)
     const { file, at, growth } = position
     const size = file.size
-    const used = group.parts.reduce((sum, part) => sum + part.length, 0)
+    const used = totalLength(group.parts)
     // Do not treat a write that extends the file as urgent, because a smaller I/O window would not speed it up.
     this.options.io.shares.expectCommit(growth === 0 && group.entries.some(isSmallAppend))
     file.writeAt(at, [...group.parts, ZEROS.subarray(0, group.bytes - used + growth)], (error) => {

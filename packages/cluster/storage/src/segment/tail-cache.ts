@@ -1,4 +1,4 @@
-import { trackBorrows, concatInto, type BorrowCount, trackRetained, type ReadMemory } from '@millrace/base'
+import { trackBorrows, concatInto, type BorrowCount, trackRetained, type ReadMemory, totalLength } from '@millrace/base'
 import { BATCH_HEADER_BYTES, baseOffset, batchBytes, isGap, nextOffset } from '@millrace/records'
 import type { LogSlice } from '../types.ts'
 
@@ -109,8 +109,7 @@ export class TailCache {
 
   /** Copies an append into the cache. Returns null if it is larger than the whole cache. */
   add(tail: LogTail, batches: readonly Uint8Array[], from: number, to: number): Chunk | null {
-    let bytes = 0
-    for (const batch of batches) bytes += batch.length
+    const bytes = totalLength(batches)
     const slab = this.slabFor(bytes)
     if (slab === null) return null
     const at = slab.used

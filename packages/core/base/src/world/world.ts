@@ -158,8 +158,8 @@ export interface File {
   readonly path: string
   readonly size: number
   /**
-   * Reads the current file size from the operating system, including changes made by other programs. An implementation
-   * omits this method if its `size` already reflects such changes. Throws `IoError`.
+   * Returns `size`, or the smaller size of a file that another program has truncated. An implementation omits this
+   * method if its `size` already reflects that. Throws `IoError`.
    */
   sizeBlocking?(): number
   /** Appends all parts to the page cache, or throws `IoError` and changes nothing. */

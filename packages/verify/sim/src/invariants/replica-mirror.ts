@@ -1,4 +1,4 @@
-import type { Uuid } from '@millrace/base'
+import { type Uuid, totalLength } from '@millrace/base'
 import type { ReplicaInspection } from '@millrace/broker'
 import {
   BATCH_HEADER_BYTES,
@@ -233,10 +233,6 @@ export class ReplicaMirror {
     if (held !== -1 && committed.same(at, this.list, held)) return null
     return `${batchText(this.list, held)} at offset ${base} instead of the committed ${batchText(committed, at)}`
   }
-}
-
-function totalLength(parts: readonly Uint8Array[]): number {
-  return parts.reduce((sum, { length }) => sum + length, 0)
 }
 
 /** Fills `into` with the last bytes of `parts`. */

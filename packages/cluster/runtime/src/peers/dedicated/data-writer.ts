@@ -1,4 +1,6 @@
-import type { Writable } from 'node:stream'
+import type { Socket } from 'node:net'
+import { totalLength } from '@millrace/base'
+import { MAX_SMALL_WRITE_BYTES, SmallWriter } from '../../streams/small-writer.ts'
 import {
   DEFAULT_FRAME_BYTES,
   DEFAULT_WINDOW_BYTES,
@@ -13,11 +15,17 @@ import {
 /** The largest DATA frame. No frame is written while the socket has this much queued, so that pings stay quick. */
 export const MAX_DATA_BYTES = 1024 * 1024
 
+/** This leaves room for the frame header and two window updates. */
+const SMALL_MESSAGE_BYTES = MAX_SMALL_WRITE_BYTES - 64
+/** The header of every small message, whose length is filled in each time. */
+const smallHeader = encodeHeader({ length: 0, type: FRAME.data, flags: 0, streamId: STREAM_ID })
+
 export type Written = (error?: Error | null) => void
 
 /** Writes the messages of a connection's only stream as DATA frames, within the peer's flow control windows. */
 export class DataWriter {
-  readonly #socket: Writable
+  readonly #socket: Socket
+  #smallWriter: SmallWriter | null = null
   readonly #waiting: { rest: Uint8Array; readonly written: Written | undefined }[] = []
   #waitingBytes = 0
   #frameBytes = DEFAULT_FRAME_BYTES
@@ -27,7 +35,7 @@ export class DataWriter {
   #streamUpdates = 0
   #sentBytes = 0
 
-  constructor(socket: Writable) {
+  constructor(socket: Socket) {
     this.#socket = socket
     socket.on('drain', () => this.flush())
     socket.on('close', () => {
@@ -53,6 +61,24 @@ export class DataWriter {
     this.#waitingBytes += bytes.length
   }
 
+  /** Whether a message is small, and need not wait for anything. */
+  canWriteNow(length: number): boolean {
+    const isIdle = this.#waiting.length === 0 && this.#socket.writableLength === 0
+    return isIdle && length <= Math.min(SMALL_MESSAGE_BYTES, this.#windowBytes)
+  }
+
+  /** Writes a message that {@link canWriteNow} accepts, in the same system call as the frames `control`. */
+  writeNow(parts: readonly Uint8Array[], control: Uint8Array | null): void {
+    const writer = (this.#smallWriter ??= new SmallWriter(this.#socket))
+    const length = totalLength(parts)
+    this.#sentBytes += length
+    if (control !== null) writer.add(control)
+    smallHeader.writeUIntBE(length, 0, 3)
+    writer.add(smallHeader)
+    for (const part of parts) writer.add(part)
+    writer.flush()
+  }
+
   onWindowUpdate(streamId: number, increment: number): void {
     if (streamId === STREAM_ID) this.#streamUpdates += increment
     else this.#connectionUpdates += increment
@@ -71,14 +97,17 @@ export class DataWriter {
   /** Writes what the windows allow now. The rest follows by itself. */
   flush(): void {
     const socket = this.#socket
-    const allowedBytes = Math.min(this.allowedBytes(0), this.allowedBytes(STREAM_ID))
     socket.cork()
     while (socket.writable && socket.writableLength < MAX_DATA_BYTES) {
-      const length = Math.min(this.#waitingBytes, this.#frameBytes, allowedBytes - this.#sentBytes)
+      const length = Math.min(this.#waitingBytes, this.#frameBytes, this.#windowBytes)
       if (length <= 0) break
       this.#writeFrame(length)
     }
     socket.uncork()
+  }
+
+  get #windowBytes(): number {
+    return Math.min(this.allowedBytes(0), this.allowedBytes(STREAM_ID)) - this.#sentBytes
   }
 
   #writeFrame(length: number): void {

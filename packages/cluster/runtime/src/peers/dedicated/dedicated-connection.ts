@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { setImmediate } from 'node:timers'
+import { totalLength } from '@millrace/base'
 import { type ChunkReceiver, readInto } from '../../streams/socket-reads.ts'
 import type { MessageSink } from '../frame-queue.ts'
 import { OPENER_WINDOW_BYTES } from '../peer-service.ts'
@@ -34,7 +35,8 @@ export const DEDICATED_PREFACE: Buffer = Buffer.concat([
 ])
 /** A larger window would make pings and small appends wait longer on a saturated link. */
 const MAX_CLIENT_WINDOW_BYTES = 2 * 1024 * 1024
-const SMALL_MESSAGE_BYTES = 8 * 1024
+/** A window update that shares a packet with a message saves both nodes a system call, so it is sent early. */
+const SHARED_UPDATE_SHARE = 1 / 8
 /** A connection is closed if this much is queued in either direction, as when a peer pings without reading. */
 const MAX_QUEUED_BYTES = 3 * MAX_DATA_BYTES
 
@@ -112,14 +114,20 @@ export class DedicatedConnection implements MessageSink {
     this.#writer.addSent(sentBytes)
   }
 
+  /** Sends a small message at once, for the lowest latency. */
+  tryWrite(parts: readonly Uint8Array[]): boolean {
+    if (!this.#writer.canWriteNow(totalLength(parts))) return false
+    this.#writer.writeNow(parts, this.#refillWindows(SHARED_UPDATE_SHARE))
+    return true
+  }
+
   /**
-   * Sends a small message at once, for the lowest latency. Others wait for the next turn: the node thus starts its own
-   * journal write first, and the messages of two turns can share a system call.
+   * Sends in the next turn: the node thus starts its own journal write first, and the messages of two turns can share a
+   * system call.
    */
   write(bytes: Uint8Array, written?: Written): void {
     this.#writer.add(bytes, written)
     if (this.#isFlushScheduled) return
-    if (written !== undefined && bytes.length < SMALL_MESSAGE_BYTES) return this.#flush()
     this.#isFlushScheduled = true
     setImmediate(this.#flush)
   }
@@ -127,8 +135,7 @@ export class DedicatedConnection implements MessageSink {
   readonly #flush = (): void => {
     this.#isFlushScheduled = false
     this.#socket.cork()
-    // A window update that shares a packet with a message saves both nodes a system call.
-    this.#updateWindows(1 / 8)
+    this.#updateWindows(SHARED_UPDATE_SHARE)
     this.#writer.flush()
     this.#socket.uncork()
   }
@@ -147,11 +154,15 @@ export class DedicatedConnection implements MessageSink {
       this.#forward(encodeHeader({ ...header, length: 0, flags: FLAG.endStream }))
   }
 
-  /** Refills the peer's windows, if at least this share of them is used. */
   #updateWindows(share: number): void {
+    const frames = this.#refillWindows(share)
+    if (frames !== null) this.#send(frames)
+  }
+
+  /** Returns the frames that refill the peer's windows, or null if less than this share of them is used. */
+  #refillWindows(share: number): Buffer | null {
     const bytes = this.#window.refill(share)
-    if (bytes === 0) return
-    this.#send(Buffer.concat([encodeWindowUpdate(0, bytes), encodeWindowUpdate(STREAM_ID, bytes)]))
+    return bytes === 0 ? null : Buffer.concat([encodeWindowUpdate(0, bytes), encodeWindowUpdate(STREAM_ID, bytes)])
   }
 
   #onFrame({ length, type, flags, streamId }: FrameHeader, bytes: Buffer): void {
