@@ -294,7 +294,7 @@ class PendingProduce extends Deadline {
     this.times.submittedUs = this.deps.broker.world.clock.monotonicUs()
     if (acks !== 0) {
       this.deps.wheel.add(this, Math.min(FAST_PATH_MS, this.timeoutMs))
-      this.exchange.onDisconnect = () => this.cancel()
+      this.exchange.onDisconnect = this.cancel.bind(this)
     }
     this.countDown()
   }

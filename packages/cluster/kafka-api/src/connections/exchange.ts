@@ -147,7 +147,10 @@ export class Exchange<Response = unknown> {
   parts: readonly Uint8Array[] | null = null
   responseBytes = 0
   finished = false
-  /** Called when the client disconnects before the response, so that a waiting request can be dropped. */
+  /**
+   * Called when the client disconnects before the response, so that a waiting request can be dropped. On a hot path,
+   * assign no function literal: V8 allocates it in the old generation, where it keeps the request until a full GC.
+   */
   onDisconnect: (() => void) | null = null
   /** Called when the client disconnects, even if the request is kept because the node is working on it. */
   onAbandoned: (() => void) | null = null

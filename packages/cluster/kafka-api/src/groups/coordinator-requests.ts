@@ -39,7 +39,7 @@ export function callCoordinator<R, Response>(
   request: CoordinatorRequest<R, Response>,
   deps: HandlerDeps,
 ): void {
-  callCoordinators(exchange, { requests: [request], respond: ([result]) => result as Response }, deps)
+  collectResults(exchange, { requests: [request], done: (results) => exchange.respond(results[0] as Response) }, deps)
 }
 
 interface CoordinatorRequests<R, Result, Response> {
@@ -110,10 +110,10 @@ export function collectResults<R, Result, Response>(
     cancellations.push(cancel)
   }
   exchange.releaseRequest()
-  if (exchange.onResponse === null)
-    exchange.onDisconnect = () => {
-      for (const cancel of cancellations) cancel()
-    }
+  const cancelAll = (): void => {
+    for (const cancel of cancellations) cancel()
+  }
+  if (exchange.onResponse === null) exchange.onDisconnect = cancelAll
   const { groups, world } = deps.broker
   const isStarting = (): boolean =>
     requests

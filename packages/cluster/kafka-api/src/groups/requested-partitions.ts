@@ -131,5 +131,5 @@ export class RequestedPartitions<P extends RequestedPartition> {
 }
 
 function exists(topic: TopicImage | null, { partitionIndex }: RequestedPartition): boolean {
-  return topic?.partitions[partitionIndex] !== undefined
+  return topic !== null && partitionIndex >= 0 && partitionIndex < topic.partitions.length
 }

@@ -66,8 +66,8 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
     this.mayWait = limits.maxWaitMs > 0
     this.candidates = new Set(session.fetched)
     const memory = (exchange.memory = new FetchMemory(deps.buffers))
-    this.admit = (bytes, done) => memory.admit(bytes, done)
-    exchange.onDisconnect = () => this.abort()
+    this.admit = memory.admit.bind(memory)
+    exchange.onDisconnect = this.abort.bind(this)
     session.currentFetch = this
   }
 

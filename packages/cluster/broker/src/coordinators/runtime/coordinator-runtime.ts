@@ -75,10 +75,10 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
 
   /** Returns the shard for a group or transactional ID, or the error to send to the client. */
   shardFor(id: string): Shard<Request, Machine> | ErrorCode {
+    const shard = this.shardAt(this.partitionOf(id))
+    if (shard !== null && this.broker.image.topics.has(shard.replica.topicId)) return shard
     const home = this.coordinatorPartition(id)
     if (home === null) return ErrorCode.COORDINATOR_NOT_AVAILABLE
-    const shard = this.byPartition.get(home.partition)
-    if (shard !== undefined && shard.replica.topicId === home.topicId) return shard
     // This broker may already be the leader but not have created the replica yet.
     const isLeader = home.leader === this.broker.config.nodeId
     return isLeader ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : ErrorCode.NOT_COORDINATOR
