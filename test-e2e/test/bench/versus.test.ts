@@ -34,6 +34,16 @@ describe('the windows of a comparison', () => {
     expect(await new Turns(LOADS.bulk, 1, 10).warmWindow(cluster)).toMatchObject({ done: 5 })
   })
 
+  it.each([
+    { done: 1e6, windows: 2 },
+    { done: 5_000, windows: 6 },
+    { done: 0, windows: 12 },
+  ])('warms V8 up for $windows windows of $done operations', async ({ done, windows }) => {
+    let played = 0
+    await new Turns(LOADS.bulk, 5, 10).warmUpV8(scripted((number) => ((played = number), { done })))
+    expect(played).toBe(windows)
+  })
+
   it('gives no figure if the JVM stays cold', async () => {
     const cluster = scripted(() => ({ compilerShare: 0.4 }))
     await expect(new Turns(LOADS.bulk, 1, 10).warmWindow(cluster)).rejects.toThrow(StillColdError)

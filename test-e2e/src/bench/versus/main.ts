@@ -142,8 +142,7 @@ async function compare(load: Load, all: readonly MeasuredCluster[]): Promise<voi
   const isRamp = load === LOADS.ramp
   const clusters = all.filter(({ name }) => !isRamp || isProduct(name))
   const turns = new Turns(load, isRamp ? seconds / 2 : seconds, warmUpSeconds)
-  // V8's compiler is not measured, so Millrace gets a warm-up of a fixed length.
-  for (const cluster of clusters) if (!cluster.name.startsWith('Kafka')) await cluster.window(load, 2 * seconds)
+  for (const cluster of clusters) if (!cluster.name.startsWith('Kafka')) await turns.warmUpV8(cluster)
   // Round 0 is not timed. The order alternates, so that a drift in the machine's speed favours no system.
   for (let round = isRamp ? 1 : 0; round <= rounds; round++) {
     say(`${load.title}: ${round === 0 ? 'warm-up' : `round ${round} of ${rounds}`}`)

@@ -6,6 +6,9 @@ import type { MeasuredCluster, Window } from './measured-cluster.ts'
 const COMPILER_PRIORITY = 10
 const GROWTH = 1.2
 const RETENTION_CYCLES = 3
+/** The rate of lone sends rises for about this many operations. */
+const V8_OPERATIONS = 30_000
+const MAX_V8_SECONDS = 60
 
 export class StillColdError extends Error {}
 
@@ -31,6 +34,19 @@ export class Turns {
     this.#load = load
     this.#seconds = seconds
     this.#warmUpSeconds = warmUpSeconds
+  }
+
+  /**
+   * Warms up a cluster of Millrace. V8's compilers share their threads with the garbage collector, so their CPU time
+   * cannot be read. They optimize a function after a number of calls, so the warm-up counts operations instead.
+   */
+  async warmUpV8(cluster: Cluster): Promise<void> {
+    let [operations, seconds] = [0, 0]
+    const limit = this.#warmUpSeconds === null ? 0 : MAX_V8_SECONDS
+    while (seconds < 2 * this.#seconds || (operations < V8_OPERATIONS && seconds < limit)) {
+      operations += (await cluster.window(this.#load, this.#seconds)).done
+      seconds += this.#seconds
+    }
   }
 
   /** Returns the next window that is warm or good enough. The window that ends a warm-up does not count. */
