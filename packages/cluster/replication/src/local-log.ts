@@ -113,7 +113,8 @@ export class LocalLog {
    */
   durable(endOffset: number, generation: number): boolean {
     if (generation !== this.generation || endOffset <= this.durableEnd) return false
-    assert(endOffset <= this.endOffset, `synced up to offset ${endOffset}, but the log ends at ${this.endOffset}`)
+    if (endOffset > this.endOffset)
+      assert(false, `synced up to offset ${endOffset}, but the log ends at ${this.endOffset}`)
     this.durableEnd = endOffset
     return true
   }

@@ -15,7 +15,7 @@ export class UndoLog {
   floor: number
   private readonly rows = new ProducerRows()
   /** The end offset of the batch that changed each row, oldest first. */
-  private readonly ends: number[] = []
+  private ends: number[] = []
   /** The index of the first entry that is still used. */
   private first = 0
 
@@ -56,7 +56,7 @@ export class UndoLog {
   }
 
   private drop(): void {
-    this.ends.length = 0
+    this.ends = []
     this.rows.shrink(0)
     this.first = 0
   }

@@ -189,7 +189,8 @@ export class LeaderAppends implements ProducedBatches {
     if (!this.log.tryAppend(written.batches, nowMs, written.writeThrough))
       return this.failStaged(ErrorCode.KAFKA_STORAGE_ERROR)
     const { endOffset } = log
-    assert(endOffset === written.endOffset, `log ends at ${endOffset} after a write up to ${written.endOffset}`)
+    if (endOffset !== written.endOffset)
+      assert(false, `log ends at ${endOffset} after a write up to ${written.endOffset}`)
     deps.counters.leaderAppends++
     deps.counters.producedBatches += written.batches.length
     deps.counters.producedBytes += written.bytes

@@ -56,7 +56,7 @@ export class LeaderEpochCache {
   /** Begins `epoch` at `startOffset`. Replaces an earlier epoch without records. */
   assign(epoch: number, startOffset: number): void {
     if (epoch <= this.lastEpoch) {
-      assert(epoch === this.lastEpoch, `leader epoch ${epoch} cannot follow ${this.lastEpoch}`)
+      if (epoch !== this.lastEpoch) assert(false, `leader epoch ${epoch} cannot follow ${this.lastEpoch}`)
       return
     }
     while ((this.starts.at(-1)?.startOffset ?? -1) >= startOffset) this.starts.pop()

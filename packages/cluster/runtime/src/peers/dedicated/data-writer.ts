@@ -64,7 +64,7 @@ export class DataWriter {
   /** Whether a message is small, and need not wait for anything. */
   canWriteNow(length: number): boolean {
     const isIdle = this.#waiting.length === 0 && this.#socket.writableLength === 0
-    return isIdle && length <= Math.min(SMALL_MESSAGE_BYTES, this.#windowBytes)
+    return isIdle && length <= Math.min(SMALL_MESSAGE_BYTES, this.#windowBytes())
   }
 
   /** Writes a message that {@link canWriteNow} accepts, in the same system call as the frames `control`. */
@@ -99,14 +99,14 @@ export class DataWriter {
     const socket = this.#socket
     socket.cork()
     while (socket.writable && socket.writableLength < MAX_DATA_BYTES) {
-      const length = Math.min(this.#waitingBytes, this.#frameBytes, this.#windowBytes)
+      const length = Math.min(this.#waitingBytes, this.#frameBytes, this.#windowBytes())
       if (length <= 0) break
       this.#writeFrame(length)
     }
     socket.uncork()
   }
 
-  get #windowBytes(): number {
+  #windowBytes(): number {
     return Math.min(this.allowedBytes(0), this.allowedBytes(STREAM_ID)) - this.#sentBytes
   }
 
