@@ -130,10 +130,12 @@ function number(bytes: Uint8Array, start: number): number | undefined {
   }
   cursor.at = at
   const whole = (point < 0 ? at : point) - start
-  if (whole === 0 || point === at - 1 || at - start > MAX_DIGITS) return undefined
+  if (whole === 0 || point === at - 1 || whole > MAX_DIGITS) return undefined
   if (whole > 1 && bytes[start] === ZERO) return undefined
   // `| 0` lets V8 store a small integer without an allocation.
   if (point < 0) return whole < 10 ? digits | 0 : digits
+  // A sum of fractions often has 16 or 17 digits.
+  if (at - start > MAX_DIGITS) return Number(asciiText(bytes, start, at))
   let scale = 1
   for (let index = point + 1; index < at; index++) scale *= 10
   return digits / scale

@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto'
+import type { RecordHeader } from '@millrace/client'
 import type { CombinedAggregate, States, Terms } from '../api/aggregates.ts'
 import { SmallJson } from '../json/small-json.ts'
 import { Row } from '../row.ts'
@@ -51,13 +52,15 @@ export class AggregateOperator {
   readonly receive = (row: Row): void => {
     if (!this.combined.removes || row.headers.length === 0) return this.apply(row)
     const { key, value, timestamp, old } = row
-    const headers = [...row.headers]
-    const pop = (name: string): Terms | undefined => {
-      const bytes = headers.at(-1)?.key === name ? headers.pop()?.value : null
-      return bytes ? (this.terms.decode(bytes) as Terms) : undefined
-    }
-    const [removed, added] = [pop(this.headerNames.removed), pop(this.headerNames.added)]
+    const headers = row.headers.slice()
+    const removed = this.popTerms(headers, this.headerNames.removed)
+    const added = this.popTerms(headers, this.headerNames.added)
     this.apply(new Row(key, value, { timestamp, headers }, old), added, removed)
+  }
+
+  private popTerms(headers: RecordHeader[], name: string): Terms | undefined {
+    const bytes = headers.at(-1)?.key === name ? headers.pop()?.value : null
+    return bytes ? (this.terms.decode(bytes) as Terms) : undefined
   }
 
   private apply(row: Row, added?: Terms, removed?: Terms): void {

@@ -98,10 +98,8 @@ class GroupWriter {
     const group = this.selectKey(record.value, record)
     refusePromise(group, 'the key')
     if (group === null) return null
-    const [key, value] = [
-      this.keys.encode(group),
-      this.values.unlessSame(this.values.encode(record.value), before?.[1]),
-    ]
+    const key = this.keys.encode(group)
+    const value = this.values.unlessSame(this.values.encode(record.value), before?.[1])
     const { terms } = this.grouping.combined
     if (terms === null) return [key, value, null]
     try {
@@ -114,10 +112,15 @@ class GroupWriter {
   }
 
   private replace(row: Row, before: Membership | null, after: Membership | null): void {
-    const groupId = ([group]: Membership): string => this.context.keyId(this.keys.decode(group))
-    if (before !== null && after !== null && groupId(before) === groupId(after)) return this.send(row, before, after)
+    if (before !== null && after !== null && this.isSameGroup(before[0], after[0])) return this.send(row, before, after)
     if (before !== null) this.send(row, before, null)
     if (after !== null) this.send(row, null, after)
+  }
+
+  private isSameGroup(one: Stored, other: Stored): boolean {
+    const a = this.keys.decode(one)
+    const b = this.keys.decode(other)
+    return a === b || this.context.keyId(a) === this.context.keyId(b)
   }
 
   /**
@@ -126,7 +129,7 @@ class GroupWriter {
    */
   private send(row: Row, before: Membership | null, after: Membership | null): void {
     const old = before === null ? null : orNothing(() => this.values.decode(before[1])).value
-    const headers = [...row.headers]
+    const headers = row.headers.length === 0 ? [] : [...row.headers]
     if (after !== null && after[2] !== null) headers.push(this.header(this.headerNames.added, after))
     if (before !== null && (before[2] !== null || old === null))
       headers.push(this.header(this.headerNames.removed, before))
@@ -135,8 +138,8 @@ class GroupWriter {
     this.write(new Row(key, after === null ? null : value, { timestamp, headers, value, bytes }, old), 0)
   }
 
-  private header(key: string, [, , terms]: Membership): RecordHeader {
-    return { key, value: this.terms.encode(terms ?? {}) }
+  private header(key: string, membership: Membership): RecordHeader {
+    return { key, value: this.terms.encode(membership[2] ?? {}) }
   }
 }
 

@@ -28,8 +28,8 @@ export class Changes {
   }
 
   during(change: Change, run: () => void): void {
-    if (this.depth === 0) this.changes = []
-    this.changes.push(change)
+    if (this.depth === 0) this.changes = [change]
+    else this.changes.push(change)
     this.depth++
     try {
       run()

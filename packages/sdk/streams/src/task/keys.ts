@@ -90,8 +90,16 @@ export function windowKeys<K>(given: Format<K>): KeyCodec<WindowKey<K>> {
 
 export function partKeys<K>(given: Format<K>): KeyCodec<PartKey<K>> {
   const format = SmallJson.for(forState(given))
+  // Adding to a list, or firing its timers, looks up the same part again and again.
+  const last = { start: Number.NaN, part: 0, group: '' }
   return {
-    group: ({ start, part }) => (part === 0 ? start : `${start} ${part}`),
+    group({ start, part }) {
+      if (part === 0) return start
+      if (start !== last.start || part !== last.part) last.group = `${start} ${part}`
+      last.start = start
+      last.part = part
+      return last.group
+    },
     id: ({ key }) => toKeyId(key, format),
     encode: ({ key, start, part }, context) => withNumbers(format.encode(key, context), start, part),
     decode: (bytes, context) => {

@@ -51,7 +51,7 @@ export class Lists<K, T> {
   /** Appends an item, and returns whether it is the first in its list. */
   add(key: K, start: number, item: Item<T>): boolean {
     const head = this.store.get({ key, start, part: 0 })
-    const { last = 0 } = head ?? {}
+    const last = head?.last ?? 0
     const end = last === 0 ? head : this.store.get({ key, start, part: last })
     const items = end?.items ?? []
     if (items.length < ITEMS_PER_CHUNK)

@@ -151,7 +151,7 @@ function encoder(node: SinkNode): (row: Row, inputKey: Uint8Array | null) => Out
     const partition = partitionOf?.(row.key)
     const old = isInternal ? row.old : null
     let headers = withoutDescriptions(row.headers, node)
-    if (old !== null) headers = [...headers, { key: OLD_VALUE, value: encodeField(old, value, context) }]
+    if (old !== null) headers = headers.concat({ key: OLD_VALUE, value: encodeField(old, value, context) })
     else if (row.value === null && isInternal && row instanceof Tombstone)
       headers = [...headers, { key: TOMBSTONE, value: null }]
     return {

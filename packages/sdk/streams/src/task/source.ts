@@ -1,3 +1,4 @@
+import { assert } from '@millrace/base'
 import type { ConsumedRecord, Format } from '@millrace/client'
 import { isEnvironmentError } from '../errors.ts'
 import type { SourceNode } from '../graph/node.ts'
@@ -198,7 +199,14 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
   let table: ConsumedRecord | null = null
   let version: { readonly record: ConsumedRecord; readonly from: number } | null = null
   for (const head of heads) {
-    const source = sources.find(({ node }) => node.topic === head.topic) as Source
+    let source: Source | undefined
+    let isTable = false
+    for (const other of sources)
+      if (other.node.topic === head.topic) {
+        source ??= other
+        isTable ||= other.node.role === 'table'
+      }
+    assert(source !== undefined, 'no source reads the topic of a record')
     if (source.node.role === 'repartition' && findMarker(head) !== null) return head
     // As for the watermark, no event happens after its record was written. A fast clock would hold back its topic.
     const writtenAt = source.node.role === 'repartition' || head.timestamp < 0 ? Infinity : head.timestamp
@@ -206,21 +214,26 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
     // The next record's event time shows where the watermark is about to move. That does not hold for a repartition
     // topic, which mixes records from upstream tasks that are at different event times.
     if (source.node.role !== 'repartition') source.watermark.upcoming = time
-    if (time < earliest) [first, earliest] = [head, time]
-    const isTable = sources.some(({ node }) => node.topic === head.topic && node.role === 'table')
+    if (time < earliest) {
+      first = head
+      earliest = time
+    }
     if (isTable && head.timestamp < (table?.timestamp ?? Infinity)) table = head
     if (source.keepMs < 0) continue
     // This topic is the right side of an `asOf` join. Its records can be out of event-time order, so a value that the
     // join needs may come later in the partition. Therefore read ahead in this topic while its next record was written
     // no later than those of the other topics. Read ahead by at most `keep`, to limit the size of the state.
-    const isOldest = heads.every(({ timestamp }) => head.timestamp <= timestamp)
-    const from = isOldest ? Math.min(time, head.timestamp) - source.keepMs : time
+    const from = isOldest(head, heads) ? Math.min(time, head.timestamp) - source.keepMs : time
     if (version === null || from < version.from) version = { record: head, from }
   }
   if (version !== null && version.from <= earliest && first !== table) first = version.record
   // A table record has no event time other than its write time. So process it before any stream record that was written
   // later, even if that stream record has an older event time.
   return table !== null && earliest < first.timestamp && table.timestamp <= first.timestamp ? table : first
+}
+
+function isOldest(head: ConsumedRecord, heads: readonly ConsumedRecord[]): boolean {
+  return heads.every(({ timestamp }) => head.timestamp <= timestamp)
 }
 
 /** Decodes a record. Returns null for a tombstone that a stream skips. Throws what the formats throw. */

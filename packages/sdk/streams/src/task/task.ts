@@ -18,7 +18,7 @@ import { firstRecord, joinedFirst, Source } from './source.ts'
 import type { PendingWork, StepContext } from './step-context.ts'
 import { type Guarded, StepError, StepErrors } from './step-error.ts'
 import { StepTimers } from './step-timers.ts'
-import { type ReadCommitted, type Store, TaskStore } from './store.ts'
+import { type ReadCommitted, type Store, type StoreChange, TaskStore } from './store.ts'
 import type { TaskHost, TaskOptions, TaskCommit } from './task-options.ts'
 import { tombstoneReceiver } from './tombstones.ts'
 import { NO_LIMITS, type TopicLimits } from './topic-limits.ts'
@@ -126,7 +126,6 @@ export class Task {
 
   /** Picks the record to process next. `heads` holds the next record of each topic that has one and is not `held`. */
   first(heads: readonly ConsumedRecord[], held?: readonly string[]): ConsumedRecord | undefined {
-    if (heads.length === 1 && this.sources.length === 1) return heads[0]
     // The end of another task's batch shows nothing about the next record of its topic.
     for (const head of heads) if (isForeign(head)) return head
     if (this.sources.length > 1) for (const source of this.sources) source.noteEnd(heads, this.clock, held)
@@ -256,7 +255,8 @@ export class Task {
     if (this.pending.count > 0) throw new Error(`task ${this.id} has ${this.pending.count} rows in asynchronous steps`)
     for (const timers of this.timers) timers.commit()
     return {
-      changes: Array.from(this.stores.values(), (store) => store.takeChanges()).flat(),
+      // `flat` is many times slower for long arrays.
+      changes: ([] as StoreChange[]).concat(...Array.from(this.stores.values(), (store) => store.takeChanges())),
       adopting: [...this.adopting],
       times: this.reachedTimes(),
     }

@@ -40,7 +40,19 @@ export function toTimestamp(time: number): number {
 /** Returns the reason why a topic would reject a record at the time `now`, or null if the record is acceptable. */
 export function rejectionReason(limits: TopicLimits, record: RecordContent, now: number): string | null {
   if (limits.isCompacted && record.key === null) return 'has no key, and the topic is compacted (cleanup.policy)'
-  return timeRefusal(limits, record.timestamp, now) ?? sizeRefusal(limits, batchBytes(record))
+  const problem = timeRefusal(limits, record.timestamp, now)
+  return problem ?? (mostBatchBytes(record) <= limits.maxBytes ? null : sizeRefusal(limits, batchBytes(record)))
+}
+
+/** An upper bound of `batchBytes`, which is much faster to compute. */
+function mostBatchBytes({ key, value, headers }: RecordContent): number {
+  let bytes = BATCH_HEADER_BYTES + 3 + 4 * MAX_LENGTH_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
+  // An iterator over a frozen array is slow, even if the array is empty.
+  for (let at = 0; at < headers.length; at++) {
+    const header = headers[at] as RecordHeader
+    bytes += 2 * MAX_LENGTH_BYTES + 3 * header.key.length + (header.value?.length ?? 0)
+  }
+  return bytes
 }
 
 export function timeRefusal(limits: TopicLimits, time: number, now: number): string | null {
@@ -65,15 +77,14 @@ export function sizeRefusal({ maxBytes }: TopicLimits, bytes: number): string | 
 export const INTERNAL_BYTES = 150
 
 const BATCH_HEADER_BYTES = 61
+const MAX_LENGTH_BYTES = 5
 
 /** The size of a batch that has only this record. */
 export function batchBytes({ key, value, headers }: Omit<RecordContent, 'timestamp'>): number {
   // The attributes, the timestamp and the offset have a byte each.
   let bytes = 3 + withLength(key?.length ?? 0) + withLength(value?.length ?? 0) + lengthBytes(headers.length)
-  // Iterating over a frozen array is slow, even if it is empty.
-  if (headers.length > 0)
-    for (const header of headers)
-      bytes += withLength(Buffer.byteLength(header.key)) + withLength(header.value?.length ?? 0)
+  for (const header of headers)
+    bytes += withLength(Buffer.byteLength(header.key)) + withLength(header.value?.length ?? 0)
   return BATCH_HEADER_BYTES + withLength(bytes)
 }
 
@@ -83,7 +94,7 @@ function withLength(bytes: number): number {
 
 /** Returns the size of a length encoded as a signed varint. */
 function lengthBytes(length: number): number {
-  return ((39 - Math.clz32(length)) / 7) | 0
+  return Math.ceil((33 - Math.clz32(length)) / 7)
 }
 
 /**

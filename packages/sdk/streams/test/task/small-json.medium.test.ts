@@ -70,7 +70,7 @@ it('reads more different strings than it remembers', () => {
 })
 
 it('handles a typical record without falling back to json()', () => {
-  const value = { type: 'bid', price: -10.25, isOpen: true, note: null, time: 1_767_225_600_001 }
+  const value = { type: 'bid', price: -10.25, sum: 0.1 + 0.2, isOpen: true, note: null, time: 1_767_225_600_001 }
   const bytes = json().encode(value)
   expect(objectReader(Object.keys(value))?.(bytes)).toEqual(value)
   expect(writeSmall(value)).toEqual(Uint8Array.from(bytes))

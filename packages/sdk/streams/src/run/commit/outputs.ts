@@ -124,7 +124,7 @@ export class ExactlyOnce implements Outputs {
 
   async commit({ records, changes, offsets, retention, check, confirmed }: Commit): Promise<readonly SentRecord[]> {
     if (retention) await this.oldResults.protect(records, retention)
-    const all = [...records, ...changes.flat()]
+    const all = records.concat(...changes)
     try {
       return await this.producer.transaction(async (transaction) => {
         transaction.commitOffsets({ group: this.group, offsets })

@@ -116,28 +116,7 @@ export class Inputs implements Disposable {
   heads(): ConsumedRecord[] {
     if (this.failure !== null) throw this.failure.error
     const only = this.all.length === 1 ? this.all[0]?.head : undefined
-    if (only !== undefined) return [only]
-    const heads: ConsumedRecord[] = []
-    const { isJoinable } = this.deps
-    let writtenBy = -Infinity
-    this.held = NONE
-    for (const { inputs, order } of this.topics) {
-      const head = order === undefined ? inputs[0]?.head : order.first(this.deps.world.wallMs())
-      if (head === undefined) continue
-      // The records of other tasks go first, and keep arriving, so the task's own backlog must not wait for each. They
-      // only move the watermark, which the partition with the oldest unread record holds back.
-      const time = isForeign(head) ? Math.min(...inputs.map((input) => input.writtenBy)) : this.inputOf(head).writtenBy
-      if (!isForeign(head) && isJoinable?.get(head.topic)?.(time) === false) {
-        this.held = [...isJoinable.keys()]
-        continue
-      }
-      const canWait = order?.hasOwn === false && !inputs.some(({ isFull }) => isFull)
-      if (canWait && !this.haveRead(time, [head])) continue
-      heads.push(head)
-      writtenBy = Math.max(writtenBy, time)
-    }
-    const free = this.held === NONE ? heads : heads.filter((head) => isForeign(head) || !this.held.includes(head.topic))
-    return free.length === 0 || this.haveRead(writtenBy, free) ? free : []
+    return only === undefined ? this.allHeads() : [only]
   }
 
   /** Consumes one of the `heads`. */
@@ -193,6 +172,30 @@ export class Inputs implements Disposable {
     for (const input of this.all) input.close()
   }
 
+  private allHeads(): ConsumedRecord[] {
+    const heads: ConsumedRecord[] = []
+    const { isJoinable } = this.deps
+    let writtenBy = -Infinity
+    this.held = NONE
+    for (const { inputs, order } of this.topics) {
+      const head = order === undefined ? inputs[0]?.head : order.first(this.deps.world.wallMs())
+      if (head === undefined) continue
+      // The records of other tasks go first, and keep arriving, so the task's own backlog must not wait for each. They
+      // only move the watermark, which the partition with the oldest unread record holds back.
+      const time = isForeign(head) ? Math.min(...inputs.map((input) => input.writtenBy)) : this.inputOf(head).writtenBy
+      if (!isForeign(head) && isJoinable?.get(head.topic)?.(time) === false) {
+        this.held = [...isJoinable.keys()]
+        continue
+      }
+      const canWait = order?.hasOwn === false && !inputs.some(({ isFull }) => isFull)
+      if (canWait && !this.haveRead(time, [head])) continue
+      heads.push(head)
+      writtenBy = Math.max(writtenBy, time)
+    }
+    const free = this.held === NONE ? heads : heads.filter((head) => isForeign(head) || !this.held.includes(head.topic))
+    return free.length === 0 || this.haveRead(writtenBy, free) ? free : []
+  }
+
   /** Saves an error for the next call of `heads`. */
   private fail(error: unknown): void {
     this.failure = { error }
@@ -201,7 +204,9 @@ export class Inputs implements Disposable {
 
   private inputOf({ topic, partition }: ConsumedRecord): Input {
     if (this.all.length === 1) return this.all[0] as Input
-    const { inputs } = this.topics.find(({ start }) => start.topic === topic) as TopicInputs
+    let at = 0
+    while ((this.topics[at] as TopicInputs).start.topic !== topic) at++
+    const { inputs } = this.topics[at] as TopicInputs
     return inputs[inputs.length === 1 ? 0 : partition] as Input
   }
 
