@@ -1,5 +1,6 @@
+import { setImmediate } from 'node:timers/promises'
 import { type BenchRecord, HEADER } from '../payload.ts'
-import { measure, type OnRecord } from './measure.ts'
+import { type BenchProducer, measure, type OnRecord } from './measure.ts'
 
 interface Message {
   readonly key: Buffer | null
@@ -9,6 +10,19 @@ interface Message {
 
 function toMessage({ key, value, header }: BenchRecord): Message {
   return header === null ? { key, value } : { key, value, headers: { [HEADER]: header } }
+}
+
+/**
+ * Combines the records of one turn of the event loop into one call. This client closes its batches at the end of each
+ * `send`, whatever `lingerMs` and `maxBatchBytes` are, so single records would each take a request.
+ */
+function combine(sendMany: BenchProducer['sendMany']): BenchProducer['send'] {
+  const records: BenchRecord[] = []
+  let sent: Promise<unknown>
+  return (record) => {
+    if (records.push(record) === 1) sent = setImmediate().then(() => sendMany(records.splice(0)))
+    return sent
+  }
 }
 
 /** The part of @kafkats/client that is used here. */
@@ -36,15 +50,11 @@ measure(async (load, { bootstrap }) => {
   return {
     producer: async (topic, aim) => {
       await client.connect()
-      const producer = client.producer({
-        acks: 'all',
-        idempotent: true,
-        lingerMs: aim === 'latency' ? 0 : 5,
-        maxBatchBytes: 65_536,
-      })
+      const producer = client.producer({ acks: 'all', idempotent: true })
+      const sendMany: BenchProducer['sendMany'] = (records) => producer.send(topic, records.map(toMessage))
       return {
-        send: (record) => producer.send(topic, toMessage(record)),
-        sendMany: (records) => producer.send(topic, records.map(toMessage)),
+        send: aim === 'latency' ? (record) => producer.send(topic, toMessage(record)) : combine(sendMany),
+        sendMany,
       }
     },
     readInGroup,
