@@ -78,3 +78,4 @@ export { BatchCheck, CRC_MISMATCH, headerProblem, type KnownEpochs } from './sto
 export { findRecord, hasUnknownMaximum, batchMaxTimestamp } from './time-search.ts'
 export type { TimestampHit, RecordPredicate } from './time-search.ts'
 export { varintBytes, varlongBytes, writeVarint, writeVarlong } from './varint.ts'
+export { plainConstructor } from './plain-constructor.ts'

@@ -10,6 +10,7 @@ import {
   maxTimestamp,
   recordCount,
 } from './header.ts'
+import { plainConstructor } from './plain-constructor.ts'
 import { VarintReader } from './varint.ts'
 
 /** The smallest record: length, attributes, two deltas, two lengths and the header count, one byte each. */
@@ -39,6 +40,11 @@ export interface RecordHeader {
   readonly key: string
   readonly value: Uint8Array | null
 }
+
+const Header = plainConstructor<RecordHeader, [string, Uint8Array | null]>(function (key, value) {
+  this.key = key
+  this.value = value
+})
 
 /** One record with views into the batch's bytes. */
 export interface BatchRecord {
@@ -152,8 +158,8 @@ export class RecordReader {
   }
   /** The headers of the record, decoded at every call. */
   get headers(): RecordHeader[] {
-    // oxlint-disable-next-line unicorn/no-new-array -- an empty array would grow to 17 elements at the first header
-    const headers = new Array<RecordHeader>(this.headerCount)
+    // An empty array would grow to 17 elements at the first header, and `new Array` can be pretenured like a literal.
+    const headers = Array<RecordHeader>(this.headerCount)
     const after = this.reader.at
     this.reader.at = this.headersAt
     this.walkHeaders(headers)
@@ -207,10 +213,8 @@ export class RecordReader {
       const valueLength = this.lengthOrNull('header value')
       const valueAt = this.skipBytes(valueLength)
       if (into === null) continue
-      into[i] = {
-        key: headerKey(reader.bytes, keyAt, keyLength),
-        value: valueLength < 0 ? null : this.view(valueAt, valueLength),
-      }
+      const value = valueLength < 0 ? null : this.view(valueAt, valueLength)
+      into[i] = new Header(headerKey(reader.bytes, keyAt, keyLength), value)
     }
   }
 

@@ -6,6 +6,7 @@ import { InvalidBatch } from './errors.ts'
  * separately, which leaves 35.
  */
 const TENTH_BYTE = 2 ** 35
+const TRUNCATED = 'the data ends inside a number'
 
 /**
  * Reads zig-zag varints from a buffer, one after another. Throws {@link InvalidBatch} if a read goes past `end`, or if
@@ -32,13 +33,17 @@ export class VarintReader {
   }
 
   private longVarint(): number {
+    const { bytes, end } = this
     let result = 0
-    for (let shift = 0; ; shift += 7) {
-      const byte = this.byte()
+    for (let { at } = this, shift = 0; at < end; shift += 7) {
+      const byte = bytes[at++] as number
       if (shift === 28 && byte > 0x0f) throw corrupt('a varint is longer than 32 bits')
       result |= (byte & 0x7f) << shift
-      if (byte < 0x80) return (result >>> 1) ^ -(result & 1)
+      if (byte >= 0x80) continue
+      this.at = at
+      return (result >>> 1) ^ ((result << 31) >> 31)
     }
+    throw corrupt(TRUNCATED)
   }
 
   /**
@@ -57,7 +62,7 @@ export class VarintReader {
     for (let shift = 0; shift < 28; shift += 7) {
       const byte = this.byte()
       low |= (byte & 0x7f) << shift
-      if (byte < 0x80) return (low >>> 1) ^ -(low & 1)
+      if (byte < 0x80) return (low >>> 1) ^ ((low << 31) >> 31)
     }
     // Accumulate the bits above the lowest 28 in a separate number. The zig-zag value has an extra bit for the sign, so
     // it may not fit into a double's 53 bits even if the decoded value does.
@@ -73,14 +78,13 @@ export class VarintReader {
   /** Skips `length` bytes, and returns their position. */
   skip(length: number): number {
     const from = this.at
-    if (length < 0 || length > this.end - from)
-      throw corrupt(`a field has a length of ${length} bytes, but only ${this.end - from} are left`)
+    if (length < 0 || length > this.end - from) throw tooLong(length, this.end - from)
     this.at = from + length
     return from
   }
 
   private byte(): number {
-    if (this.at >= this.end) throw corrupt('the data ends inside a number')
+    if (this.at >= this.end) throw corrupt(TRUNCATED)
     return this.bytes[this.at++] as number
   }
 }
@@ -88,6 +92,10 @@ export class VarintReader {
 function unzigzag(low: number, high: number): number {
   const magnitude = high * 2 ** 27 + (low >>> 1)
   return (low & 1) === 0 ? magnitude : -magnitude - 1
+}
+
+function tooLong(length: number, left: number): InvalidBatch {
+  return corrupt(`a field has a length of ${length} bytes, but only ${left} are left`)
 }
 
 function corrupt(message: string): InvalidBatch {

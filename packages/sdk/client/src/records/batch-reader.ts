@@ -11,6 +11,7 @@ import {
   MALFORMED,
   MAX_INFLATED_BYTES,
   nextOffset,
+  plainConstructor,
   producerId,
   readControl,
   recordCount,
@@ -50,6 +51,16 @@ type ViewConstructor = new (memory: ArrayBufferLike, at: number, length: number)
 /** Node's internal constructor for `Buffer` views, which skips the argument checks of `Buffer.from`. */
 const BufferView = Reflect.get(Buffer, Symbol.species) as ViewConstructor
 const NO_HEADERS: readonly RecordHeader[] = Object.freeze([])
+
+const DecodedRecord = plainConstructor<ConsumedRecord, [ReadRange, RecordReader]>(function (range, reader) {
+  this.topic = range.topic
+  this.partition = range.partition
+  this.offset = reader.offset
+  this.timestamp = reader.timestamp
+  this.key = reader.key
+  this.value = reader.value
+  this.headers = reader.headerCount === 0 ? NO_HEADERS : reader.headers
+})
 
 /** Describes the complete batches in a partition's fetched data. A partial batch may follow them. */
 export interface FetchedExtent {
@@ -169,22 +180,14 @@ export class BatchReader {
 
   /** Returns the reader if it has stopped before the end of the batch. */
   private readRecords(batch: Uint8Array, reader: RecordReader, into: ConsumedRecord[]): RecordReader | null {
-    const { topic, partition, below, maxRecords = 0 } = this.range
+    const { range } = this
+    const { below, maxRecords = 0 } = range
     const from = this.nextRead
     const limit = codec(batch, 0) === 'none' ? maxRecords : 0
     while (reader.next()) {
       const { offset } = reader
       if (offset < from || offset >= below) continue
-      const { timestamp, key, value } = reader
-      into.push({
-        topic,
-        partition,
-        offset,
-        timestamp,
-        key,
-        value,
-        headers: reader.headerCount === 0 ? NO_HEADERS : reader.headers,
-      })
+      into.push(new DecodedRecord(range, reader))
       if (into.length === limit && offset + 1 < nextOffset(batch, 0)) return reader
     }
     return null

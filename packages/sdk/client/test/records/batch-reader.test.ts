@@ -1,3 +1,4 @@
+import { inspect, isDeepStrictEqual } from 'node:util'
 import { expect, it } from 'vitest'
 import { BatchReader } from '../../src/records/batch-reader.ts'
 import { RecordBuffer } from '../../src/records/batch-writer.ts'
@@ -52,4 +53,14 @@ it('counts each byte once, as unread or as decoded', () => {
 
 it('decodes a compressed batch at once', () => {
   expect(new BatchReader(batch(0, 10, 'lz4'), { ...RANGE, maxRecords: 3 }).read()).toHaveLength(10)
+})
+
+it('decodes records and headers into plain objects', () => {
+  const buffer = new RecordBuffer(100)
+  buffer.append({ value: 'v', headers: { name: null } }, 5)
+  const records = new BatchReader(buffer.uncompressedBatch(), RANGE).read()
+  const headers = [{ key: 'name', value: null }]
+  const expected = [{ topic: 't', partition: 0, offset: 0, timestamp: 5, key: null, value: Buffer.from('v'), headers }]
+  expect(isDeepStrictEqual(records, expected)).toBe(true)
+  expect(inspect(records, { depth: null })).toBe(inspect(expected, { depth: null }))
 })

@@ -1,4 +1,5 @@
 import type { ConsumedRecord, PartitionBatch, RecordHeader, SkippedOffsets } from '@millrace/client'
+import { plainConstructor } from '@millrace/client/internal'
 import { integerFormatter } from '../integer-formatter.ts'
 import type { IHeaders } from '../types.ts'
 import type { IBatchProcessEvent } from './events.ts'
@@ -7,18 +8,21 @@ import type { Batch, KafkaMessage } from './types.ts'
 const formatOffset = integerFormatter()
 const formatTimestamp = integerFormatter()
 
-export function toMessage({ offset, timestamp, key, value, headers }: ConsumedRecord): KafkaMessage {
-  const message = {
-    magicByte: 2,
-    attributes: 0,
-    timestamp: formatTimestamp(timestamp),
-    offset: formatOffset(offset),
-    key: key as Buffer | null,
-    value: value as Buffer | null,
-    headers: headers.length === 0 ? {} : toHeaders(headers),
-    isControlRecord: false,
-  }
-  return message
+type Fields = KafkaMessage & { magicByte: number; isControlRecord: boolean }
+
+const Message = plainConstructor<Fields, [ConsumedRecord]>(function ({ offset, timestamp, key, value, headers }) {
+  this.magicByte = 2
+  this.attributes = 0
+  this.timestamp = formatTimestamp(timestamp)
+  this.offset = formatOffset(offset)
+  this.key = key as Buffer | null
+  this.value = value as Buffer | null
+  this.headers = headers.length === 0 ? {} : toHeaders(headers)
+  this.isControlRecord = false
+})
+
+export function toMessage(record: ConsumedRecord): KafkaMessage {
+  return new Message(record)
 }
 
 function toHeaders(list: readonly RecordHeader[]): IHeaders {
