@@ -2,7 +2,7 @@ import { ErrorCode, isRetriable } from '@millrace/base'
 import { responseError } from '../cluster/check-response.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { MetadataRefresher } from '../cluster/metadata-refresher.ts'
-import { KafkaError } from '../errors.ts'
+import { KafkaError, TimeoutError } from '../errors.ts'
 import { backoff } from '../retry.ts'
 import { AuthorizationError } from '../security/authorization-error.ts'
 import type { ProducerBatch } from './batch.ts'
@@ -14,6 +14,7 @@ export interface FailureDeps {
   readonly cluster: Cluster
   readonly refresher: MetadataRefresher
   readonly retryDelay: ProducerSettings['retryDelay']
+  readonly deliveryTimeoutMs: number
   /** Whether a batch may be renumbered under a new producer epoch, which is impossible within a transaction. */
   readonly canRenumber: boolean
   /** Starts accounting for a batch that was split from another batch. */
@@ -68,6 +69,31 @@ export class FailedBatches {
       this.giveUp({ queue, batch }, delay)
     }
     this.deps.refresher.requestUpdate(queue.topic)
+  }
+
+  /** Fails all batches of a queue that are not in flight. */
+  failWaiting(queue: PartitionQueue, error: Error): void {
+    const batches = queue.clear()
+    // Start a new epoch, so that later batches do not continue sequence numbers that the leader may never have seen.
+    if (batches.some(({ numbers }) => numbers !== null)) queue.sequence?.beginEpoch()
+    for (const batch of batches) {
+      this.deps.report({ queue, batch }, error)
+      this.deps.finish(batch, () => batch.fail(error))
+    }
+  }
+
+  /** Fails batches that were taken from their queue because their delivery timeout has expired. */
+  expire(queue: PartitionQueue, expired: readonly ProducerBatch[]): void {
+    for (const batch of expired) {
+      queue.abandonSequences(batch)
+      const last = batch.lastError === null ? '' : `; last error: ${batch.lastError.message}`
+      const where = `topic ${queue.topic} partition ${queue.partition}`
+      const error = new TimeoutError(
+        `${where}: not acknowledged within ${this.deps.deliveryTimeoutMs} ms (deliveryTimeoutMs)${last}`,
+      )
+      this.deps.report({ queue, batch }, error)
+      this.deps.finish(batch, () => batch.fail(Object.assign(error, { cause: batch.lastError })))
+    }
   }
 
   /** Removes the records marked for withdrawal from a waiting batch. */

@@ -2,8 +2,9 @@ import { ErrorCode } from '@millrace/base'
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
 import { PROMPT_MS } from '../cluster/connection.ts'
 import { type Denials, MetadataRefresher } from '../cluster/metadata-refresher.ts'
-import { MissingTopicError, TimeoutError } from '../errors.ts'
+import { MissingTopicError } from '../errors.ts'
 import type { ClientTimer } from '../world.ts'
+import { Acknowledgements } from './acknowledgements.ts'
 import type { PendingRecord, ProducerBatch, Withdrawal } from './batch.ts'
 import { canShareRequest } from './delivery.ts'
 import { FailedBatches } from './failed-batches.ts'
@@ -64,6 +65,7 @@ export class ProducerSender {
   /** The source of the producer ID, or null if the producer is not idempotent. */
   private readonly ids: ProducerIds | null
   private readonly failed: FailedBatches
+  private readonly acknowledgements: Acknowledgements
   private buffered = 0
   private sweptAt = Number.NEGATIVE_INFINITY
   /** Set by `abandon`: a function that creates the error with which each remaining batch fails. */
@@ -80,6 +82,7 @@ export class ProducerSender {
     const { maxRequestBytes = cluster.options.maxRequestBytes, transactionalId } = options
     this.size = new RequestSize(maxRequestBytes, [cluster.options.clientId, transactionalId])
     this.inFlight = new InFlightRequests(cluster.world)
+    this.acknowledgements = new Acknowledgements(cluster.world, () => this.schedule())
     this.requests = new ProduceRequests({
       inFlight: this.inFlight,
       size: this.size,
@@ -94,6 +97,7 @@ export class ProducerSender {
       cluster,
       refresher: this.refresher,
       retryDelay: options.retryDelay,
+      deliveryTimeoutMs: options.deliveryTimeoutMs,
       canRenumber: hooks.transactional === null,
       begin: (batch) => {
         hooks.flushes.begin(batch.epoch)
@@ -287,7 +291,7 @@ export class ProducerSender {
     const requests = new Map<number, NextRequest>()
     let next = this.expireBlocked(now)
     for (const queue of this.active) {
-      this.expire(queue, queue.takeExpired(now))
+      this.failed.expire(queue, queue.takeExpired(now))
       const isSent = this.dueAt(queue) <= now && this.addToRequest(queue, requests, now)
       const { head } = queue
       if (head === null || queue.busy) {
@@ -357,21 +361,11 @@ export class ProducerSender {
       const what = `partition ${partition} of topic ${topic}`
       const error = new MissingTopicError(topic, 'it no longer exists', what)
       queue.missingSince = null
-      return this.failWaiting(queue, error)
+      return this.failed.failWaiting(queue, error)
     }
     this.failed.leaderless({ queue, batch: queue.head as ProducerBatch }, now)
     // Schedule the next attempt here, because no pending response will trigger it.
     if (queue.notBefore <= now) this.schedule()
-  }
-
-  private failWaiting(queue: PartitionQueue, error: Error): void {
-    const batches = queue.clear()
-    // Start a new epoch, so that later batches do not continue sequence numbers that the leader may never have seen.
-    if (batches.some(({ numbers }) => numbers !== null)) queue.sequence?.beginEpoch()
-    for (const batch of batches) {
-      this.report({ queue, batch }, error)
-      this.finish(batch, () => batch.fail(error))
-    }
   }
 
   /** Sends batches to a leader and handles their outcomes. Never rejects. */
@@ -387,21 +381,27 @@ export class ProducerSender {
     // expire.
     if (this.abandoned !== null) this.discard(this.abandoned)
     if (this.active.size > 0) this.schedule()
+    this.acknowledgements.responded()
   }
 
   private handleOutcome({ queue, batch }: SentBatch, outcome: PartitionResponse | Error): void {
     if (batch.wasSent) queue.reachedAt = this.cluster.world.now()
-    if (outcome instanceof Error || !WRITTEN.has(outcome.errorCode as ErrorCode))
+    if (outcome instanceof Error || !WRITTEN.has(outcome.errorCode as ErrorCode)) {
+      this.acknowledgements.reportAll()
       return this.failed.notWritten({ queue, batch }, outcome)
-    for (const earlier of queue.written(batch)) {
-      this.report({ queue, batch: earlier }, null)
-      this.finish(earlier, () =>
-        earlier.complete(queue.topic, queue.partition, { baseOffset: -1, logAppendTimeMs: -1 }),
-      )
     }
+    for (const earlier of queue.written(batch))
+      this.acknowledge({ queue, batch: earlier }, { baseOffset: -1, logAppendTimeMs: -1 })
     queue.log = { startOffset: outcome.logStartOffset, usesAppendTime: outcome.logAppendTimeMs >= 0 }
+    this.acknowledge({ queue, batch }, outcome)
+  }
+
+  private acknowledge({ queue, batch }: SentBatch, response: Parameters<ProducerBatch['complete']>[2]): void {
     this.report({ queue, batch }, null)
-    this.finish(batch, () => batch.complete(queue.topic, queue.partition, outcome))
+    this.acknowledgements.add(batch.bufferedBytes, () => {
+      batch.complete(queue.topic, queue.partition, response)
+      this.release(batch)
+    })
   }
 
   private block(queue: PartitionQueue, now: number): void {
@@ -413,23 +413,10 @@ export class ProducerSender {
   private expireBlocked(now: number): number {
     let next = Number.POSITIVE_INFINITY
     for (const queue of this.blocked) {
-      this.expire(queue, queue.takeExpiredUnsent(now))
+      this.failed.expire(queue, queue.takeExpiredUnsent(now))
       next = Math.min(next, queue.nextDeadline)
     }
     return next
-  }
-
-  private expire(queue: PartitionQueue, expired: readonly ProducerBatch[]): void {
-    for (const batch of expired) {
-      queue.abandonSequences(batch)
-      const last = batch.lastError === null ? '' : `; last error: ${batch.lastError.message}`
-      const where = `topic ${queue.topic} partition ${queue.partition}`
-      const error = new TimeoutError(
-        `${where}: not acknowledged within ${this.options.deliveryTimeoutMs} ms (deliveryTimeoutMs)${last}`,
-      )
-      this.report({ queue, batch }, error)
-      this.finish(batch, () => batch.fail(Object.assign(error, { cause: batch.lastError })))
-    }
   }
 
   /** Records a written or failed batch in the metrics. */
@@ -438,9 +425,14 @@ export class ProducerSender {
     this.cluster.options.telemetry.produced({ topic, partition, records, bytes, error })
   }
 
-  /** Reports the outcome of a batch and frees its memory. */
+  /** Reports the outcome of a batch that was not acknowledged, after those of earlier batches, and frees its memory. */
   private finish(batch: ProducerBatch, report: () => void): void {
+    this.acknowledgements.reportAll()
     report()
+    this.release(batch)
+  }
+
+  private release(batch: ProducerBatch): void {
     this.buffered -= batch.bufferedBytes
     this.hooks.flushes.end(batch.epoch)
     this.hooks.released()
@@ -450,7 +442,7 @@ export class ProducerSender {
   private onMetadataUpdate(denials: Denials): void {
     for (const queue of this.active) {
       const denial = denials.get(queue.topic)
-      if (denial !== undefined && !queue.hasInFlight) this.failWaiting(queue, denial.needing('write'))
+      if (denial !== undefined && !queue.hasInFlight) this.failed.failWaiting(queue, denial.needing('write'))
     }
     const soon = this.cluster.world.now() + this.cluster.options.retryBackoffMs
     for (const queue of this.active)
