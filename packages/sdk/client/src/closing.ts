@@ -80,3 +80,8 @@ export class CloseDeadline {
     })
   }
 }
+
+/** Why a producer's record has failed when the timeout of `close` ends. */
+export function closeTimeoutText(timeoutMs: number): string {
+  return `the producer was closed, and the record was not acknowledged within ${timeoutMs} ms`
+}

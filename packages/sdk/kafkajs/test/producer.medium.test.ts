@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import original from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { Kafka, logLevel, Partitioners, type Producer, type ProducerConfig } from '../src/index.ts'
+import { Kafka, logLevel, Partitioners, type Producer, type ProducerConfig, type RecordMetadata } from '../src/index.ts'
 
 let cluster: TestCluster
 
@@ -80,6 +80,26 @@ describe('a producer', () => {
     await expect(producer.send({ ...one('valid', 'a'), acks: 2 })).rejects.toThrow('option acks')
     await producer.send(one('valid', 'b'))
     expect(await values('valid', 1)).toEqual(['b'])
+  })
+
+  it('settles a send of one message as it does a batch of that message', async () => {
+    const producer = await connect()
+    // Only a topic with cached metadata takes the fast path.
+    for (const topic of ['single', 'small']) await producer.native?.().metadata(topic, { create: true })
+    const outcome = (sending: Promise<RecordMetadata[]>): Promise<unknown> =>
+      sending.then(
+        (sent) => sent.map((metadata) => ({ ...metadata, baseOffset: typeof metadata.baseOffset })),
+        (error: Error) => [error.name, error.message, Object.entries(error)],
+      )
+    for (const record of [
+      one('single', 'x'),
+      one('small', 'x'.repeat(500)),
+      one('single', 1 as never),
+      one('single', undefined as never),
+    ])
+      expect(await outcome(producer.send(record))).toEqual(
+        await outcome(producer.sendBatch({ topicMessages: [record] })),
+      )
   })
 
   it('forwards a consumed message that has no timestamp', async () => {

@@ -8,7 +8,7 @@ export type DeliveryReport<K = Data, V = Data> =
   | { readonly record: ProducerRecord<K, V>; readonly sent: null; readonly error: SendError }
 
 /** The promise of a call, with the functions that settle it. */
-class Outcome<T> {
+export class Outcome<T> {
   protected resolve!: (result: T) => void
   protected reject!: (error: Error) => void
   // Unlike `Promise.withResolvers`, this form is inlined by V8.
@@ -38,6 +38,24 @@ export interface OutcomeFormat<T> {
 export const UNCONVERTED: OutcomeFormat<readonly SentRecord[]> = {
   result: (records) => records,
   error: (error) => error,
+}
+
+/** Settles a promise as `AllOutcomes` does for a single record. */
+export class ConvertedOutcome<T> extends Outcome<T> implements Waiter {
+  private readonly format: OutcomeFormat<T>
+
+  constructor(format: OutcomeFormat<T>) {
+    super()
+    this.format = format
+  }
+
+  sent(_index: number, record: SentRecord): void {
+    this.resolve(this.format.result([record]))
+  }
+
+  failed(_index: number, error: Error): void {
+    this.reject(this.format.error(new SendAllError([error])))
+  }
 }
 
 /** Settles the promise of a `sendAll` when all its records have completed. */

@@ -1,6 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import type { Writable } from 'node:stream'
-import { CLOSE_OPTIONS, CloseDeadline, type CloseOptions, closingSignal } from '../closing.ts'
+import { CLOSE_OPTIONS, CloseDeadline, type CloseOptions, closeTimeoutText, closingSignal } from '../closing.ts'
 import { type Cluster, requireCluster } from '../cluster/cluster.ts'
 import { AbortError, ClosedError, sendError } from '../errors.ts'
 import { misuseError } from '../failure-scope.ts'
@@ -26,8 +26,10 @@ import {
 } from './options.ts'
 import {
   AllOutcomes,
+  ConvertedOutcome,
   type DeliveryReport,
   OneOutcome,
+  type Outcome,
   type OutcomeFormat,
   ReportedOutcome,
   UNCONVERTED,
@@ -40,7 +42,13 @@ import { ProducerSender } from './sender.ts'
 import { ProducerStream, type ProducerStreamOptions, STREAM_OPTIONS } from './stream.ts'
 import type { Transaction } from './transactions/transaction.ts'
 import { TransactionalId } from './transactions/transactional-id.ts'
-import { isUndecided, TRANSACTION_OPTIONS, type TransactionOptions, Transactions } from './transactions/transactions.ts'
+import {
+  isUndecided,
+  outsideOfTransaction,
+  TRANSACTION_OPTIONS,
+  type TransactionOptions,
+  Transactions,
+} from './transactions/transactions.ts'
 
 /** The current state of a producer's buffer. */
 export interface ProducerStats {
@@ -61,7 +69,8 @@ type Accept<K, V> = (record: ProducerRecord<K, V>, waiter: Waiter, index: number
  * written twice unless `idempotent` is false.
  */
 export class Producer<K = Data, V = Data> implements AsyncDisposable {
-  private readonly clock: SendClock
+  /** @internal */
+  readonly clock: SendClock
   private readonly settings: ProducerSettings
   private readonly flushes = new Flushes()
   private readonly sender: ProducerSender
@@ -168,6 +177,14 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
    */
   sendAllAs<T>(records: readonly ProducerRecord<K, V>[], format: OutcomeFormat<T>): Promise<T> {
     return this.acceptAll(records, new AllOutcomes(records.length, format), this.acceptPlain)
+  }
+
+  /**
+   * Like `sendAllAs` with a list of one record.
+   * @internal
+   */
+  sendAs<T>(record: ProducerRecord<K, V>, format: OutcomeFormat<T>): Promise<T> {
+    return this.acceptOne(record, new ConvertedOutcome(format), this.acceptPlain)
   }
 
   /**
@@ -335,12 +352,12 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   }
 
   private sendOne(record: ProducerRecord<K, V>, options?: SendOptions): Promise<SentRecord> {
-    if (typeof options !== 'object') return this.acceptOne(record, this.acceptPlain)
-    return this.sendWith({ call: 'producer.send', options }, this.acceptOne.bind(this, record))
+    const outcome = new OneOutcome()
+    if (typeof options !== 'object') return this.acceptOne(record, outcome, this.acceptPlain)
+    return this.sendWith({ call: 'producer.send', options }, (this.acceptOne<SentRecord>).bind(this, record, outcome))
   }
 
-  private acceptOne(record: ProducerRecord<K, V>, accept: Accept<K, V>): Promise<SentRecord> {
-    const outcome = new OneOutcome()
+  private acceptOne<T>(record: ProducerRecord<K, V>, outcome: Outcome<T> & Waiter, accept: Accept<K, V>): Promise<T> {
     try {
       accept(record, outcome, 0)
       return outcome.promise
@@ -467,15 +484,4 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     checkLimits(record as ProducerRecord)
     return record as ProducerRecord
   }
-}
-
-function closeTimeoutText(timeoutMs: number): string {
-  return `the producer was closed, and the record was not acknowledged within ${timeoutMs} ms`
-}
-
-function outsideOfTransaction(): MillraceError {
-  return misuseError(
-    'A producer with a transactionalId sends only in transactions.',
-    'Use producer.transaction(async (tx) => { await tx.send(record) }), or a producer without transactionalId.',
-  )
 }

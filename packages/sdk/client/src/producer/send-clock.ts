@@ -1,7 +1,7 @@
 import type { ClientWorld } from '../world.ts'
 
 /** The time at which a record is accepted, on the client's clock and in milliseconds since the Unix epoch. */
-interface Moment {
+export interface Moment {
   readonly now: number
   readonly date: number
 }
@@ -28,10 +28,11 @@ export class SendClock {
     return this.last
   }
 
-  /** Makes `read` return the present time until `release` is called. */
-  hold(): void {
+  /** Makes `read` return the present time until `release` is called, and returns that time. */
+  hold(): Moment {
     this.read()
     this.isHeld = true
+    return this.last
   }
 
   release(): void {

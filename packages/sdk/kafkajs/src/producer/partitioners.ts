@@ -23,13 +23,15 @@ function hashing(hash: 'murmur2' | 'kafkajs-legacy'): ICustomPartitioner {
  * leaderless.
  */
 function rotation(): (topic: string, partitions: readonly PartitionMetadata[]) => number {
-  const positions = new Map<string, number>()
+  const positions = new Map<string, { at: number }>()
   return (topic, partitions) => {
     const { length } = partitions
-    let at = ((positions.get(topic) ?? Math.floor(Math.random() * length)) + 1) % length
+    let position = positions.get(topic)
+    if (position === undefined) positions.set(topic, (position = { at: Math.floor(Math.random() * length) }))
+    let at = (position.at + 1) % length
     for (let skipped = 0; skipped < length && (partitions[at] as PartitionMetadata).leader < 0; skipped++)
       at = (at + 1) % length
-    positions.set(topic, at)
+    position.at = at
     return (partitions[at] as PartitionMetadata).partitionId
   }
 }

@@ -125,7 +125,7 @@ class ProducerAdapter {
 
   sender(transaction?: OpenTransaction): Sender {
     return {
-      send: (record) => this.send([record], record, transaction),
+      send: (record) => (transaction ? null : this.sendOne(record)) ?? this.send([record], record, transaction),
       sendBatch: (batch) => this.send(batch?.topicMessages ?? [], batch, transaction),
     }
   }
@@ -185,6 +185,20 @@ class ProducerAdapter {
       const sending = connected.router.route({ batch, writer, options, before })
       transaction?.handle.track(sending)
       return sending
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  /** The fast path for one message with the default settings. Returns null if the call needs `send`. */
+  private sendOne(record: (TopicMessages & SendSettings) | undefined): Promise<RecordMetadata[]> | null {
+    const { current } = this
+    if (current === null || current.plain !== undefined) return null
+    if (!Array.isArray(record?.messages) || record.messages.length !== 1) return null
+    try {
+      checkMessages(record)
+      if (toSendOptions(record, this.requiresIdempotence) !== undefined) return null
+      return this.connected().router.routeOne(record, current.main)
     } catch (error) {
       return Promise.reject(error)
     }

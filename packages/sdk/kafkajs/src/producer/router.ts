@@ -11,7 +11,7 @@ import { type ClientWorld, sendError } from '@millrace/client/internal'
 import { toKafkaJSError } from '../error-mapping.ts'
 import { type KafkaJSError, KafkaJSNonRetriableError } from '../errors.ts'
 import { toPartitionMetadata } from '../metadata.ts'
-import type { PartitionMetadata } from '../types.ts'
+import type { Message, PartitionMetadata } from '../types.ts'
 import { toRecord } from './messages.ts'
 import type { ICustomPartitioner, RecordMetadata, TopicMessages } from './types.ts'
 import type { Writer } from './writer.ts'
@@ -66,6 +66,25 @@ export class Router {
     }
   }
 
+  /** Like `route`, for one message without options. Returns null if the message would have to wait for metadata. */
+  routeOne({ topic, messages }: TopicMessages, writer: Writer): Promise<RecordMetadata[]> | null {
+    const { producer } = writer
+    // The record shares this reading of the clock.
+    const { now } = producer.clock.hold()
+    try {
+      const metadata = this.freshMetadata(topic, now)
+      if (metadata === null) return null
+      const message = messages[0] as Message
+      const { partitioner } = this.options
+      const partition = partitioner({ topic, partitionMetadata: this.partitionsOf(metadata), message })
+      return producer.sendAs(toRecord(message, topic, partition), writer)
+    } catch (error) {
+      return Promise.reject(writer.error(error))
+    } finally {
+      producer.clock.release()
+    }
+  }
+
   /** Resolves when all sends that are waiting for metadata have been routed or have failed. */
   async drained(): Promise<void> {
     await Promise.all(this.waiting.values())
@@ -81,12 +100,21 @@ export class Router {
   }
 
   private hasFreshMetadata(batch: readonly TopicMessages[]): boolean {
-    const { world, metadataMaxAgeMs } = this.options
-    for (const { topic } of batch) {
-      const cached = this.waiting.size > 0 && this.waiting.has(topic) ? null : this.client.cachedMetadata(topic)
-      if (cached === null || world.now() - cached.fetchedAt >= metadataMaxAgeMs) return false
-    }
+    const now = this.options.world.now()
+    for (const { topic } of batch) if (this.freshMetadata(topic, now) === null) return false
     return true
+  }
+
+  /** Returns null if the cached metadata is too old, or if earlier sends to the topic are waiting. */
+  private freshMetadata(topic: string, now: number): TopicMetadata | null {
+    const cached = this.waiting.size > 0 && this.waiting.has(topic) ? null : this.client.cachedMetadata(topic)
+    return cached !== null && now - cached.fetchedAt < this.options.metadataMaxAgeMs ? cached : null
+  }
+
+  private partitionsOf(metadata: TopicMetadata): PartitionMetadata[] {
+    let partitions = this.partitions.get(metadata)
+    if (partitions === undefined) this.partitions.set(metadata, (partitions = toPartitionMetadata(metadata)))
+    return partitions
   }
 
   private async routeLater({ batch, writer, options, before }: Send): Promise<RecordMetadata[]> {
@@ -145,9 +173,7 @@ export class Router {
     for (let at = 0; at < batch.length; at++) {
       const { topic, messages } = batch[at] as TopicMessages
       const metadata = topics?.[at] ?? (this.client.cachedMetadata(topic) as TopicMetadata)
-      let partitionMetadata = this.partitions.get(metadata)
-      if (partitionMetadata === undefined)
-        this.partitions.set(metadata, (partitionMetadata = toPartitionMetadata(metadata)))
+      const partitionMetadata = this.partitionsOf(metadata)
       for (const message of messages)
         records[count++] = toRecord(message, topic, partitioner({ topic, partitionMetadata, message }))
     }

@@ -333,3 +333,10 @@ async function unlessAborted(promise: Promise<void>, signal: AbortSignal | undef
     signal.removeEventListener('abort', stop)
   }
 }
+
+export function outsideOfTransaction(): MillraceError {
+  return misuseError(
+    'A producer with a transactionalId sends only in transactions.',
+    'Use producer.transaction(async (tx) => { await tx.send(record) }), or a producer without transactionalId.',
+  )
+}
