@@ -22,6 +22,9 @@ it('knows the size of a batch to the byte', () => {
       const batch = new RecordBuffer(0)
       batch.append(record, 1)
       expect(batchBytes(record)).toBe(batch.size)
+      const accepts = (maxBytes: number): boolean =>
+        rejectionReason({ ...NO_LIMITS, maxBytes }, { ...record, timestamp: 1 }, 1) === null
+      expect([accepts(batch.size - 1), accepts(batch.size)]).toEqual([false, true])
     }
   }
 })
