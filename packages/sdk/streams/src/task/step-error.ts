@@ -35,9 +35,6 @@ export class StepError extends Error {
 /** The rows for which a step has had effects before it failed. Processing them again would repeat these. */
 export const PARTLY_EMITTED: WeakSet<StreamRecord> = new WeakSet()
 
-/** A step's receiver that reports its errors. The default input is the first. */
-export type Guarded = (row: Row, input?: number) => void
-
 /** Describes a thrown value, which need not be an `Error`. */
 function describeCause(cause: unknown): string {
   if (cause instanceof Error) return cause.message
@@ -73,8 +70,8 @@ export class StepErrors {
    * Wraps a step's receiver so that errors are reported under that step's name. The errors do not propagate, so
    * upstream steps continue as if the row had been accepted. Tombstones go to `receiveTombstone` if there is one.
    */
-  guard(step: string, receive: Receive, receiveTombstone: Receive = receive): Guarded {
-    return (row, input = 0) => {
+  guard(step: string, receive: Receive, receiveTombstone: Receive = receive): Receive {
+    return (row, input) => {
       try {
         if (row.value === null && row instanceof Tombstone) receiveTombstone(row, input)
         else receive(row, input)

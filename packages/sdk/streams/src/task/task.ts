@@ -16,7 +16,7 @@ import { Redeliveries } from './redeliveries.ts'
 import { sinkOperator } from './sink.ts'
 import { firstRecord, joinedFirst, Source } from './source.ts'
 import type { PendingWork, StepContext } from './step-context.ts'
-import { type Guarded, StepError, StepErrors } from './step-error.ts'
+import { StepError, StepErrors } from './step-error.ts'
 import { StepTimers } from './step-timers.ts'
 import { type ReadCommitted, type Store, type StoreChange, TaskStore } from './store.ts'
 import type { TaskHost, TaskOptions, TaskCommit } from './task-options.ts'
@@ -300,7 +300,7 @@ export class Task {
    * downstream operators.
    */
   private operators(options: TaskOptions): Receivers {
-    const receivers = new Map<string, Guarded>()
+    const receivers = new Map<string, Receive>()
     const { errors, host } = this
     for (const { name } of options.subTopology.steps) this.stepCounters[name] = {}
     for (const node of options.subTopology.nodes.toReversed())
@@ -321,7 +321,7 @@ export class Task {
     return receivers
   }
 
-  private step(node: StepNode, receivers: Receivers, options: TaskOptions): Guarded {
+  private step(node: StepNode, receivers: Receivers, options: TaskOptions): Receive {
     const { errors, host, jobs } = this
     // The watermark is undefined for steps that do not track time, such as `map`. The cast is safe, because those steps
     // never access it.

@@ -1,14 +1,13 @@
 // Connects the nodes of a task. Each node passes rows to the receive functions of its downstream nodes, and its
 // watermark feeds their watermarks.
-import type { Input, Node } from '../graph/node.ts'
+import type { Input, Node, Receive } from '../graph/node.ts'
 import { hasTtl, inputsOf, type SubTopology, upstreamOfLookups } from '../graph/topology.ts'
 import type { Row } from '../row.ts'
 import { type ChannelTimes, restoredTime, StepWatermark, type Watermark } from './event-time.ts'
 import type { Source } from './source.ts'
-import type { Guarded } from './step-error.ts'
 import type { TaskOptions } from './task-options.ts'
 
-export type Receivers = ReadonlyMap<string, Guarded>
+export type Receivers = ReadonlyMap<string, Receive>
 
 /**
  * The watermarks of steps are committed in the same map as those of a source. A step's key in that map is its name plus
@@ -65,12 +64,12 @@ export function stepWatermarks(
 export function forwarder({ nodes }: SubTopology, from: Input, receivers: Receivers): (row: Row) => void {
   const targets = nodes.flatMap((target) =>
     inputsOf(target).flatMap(({ node, output }, input) =>
-      node === from.node && output === from.output ? [{ receive: receivers.get(target.name) as Guarded, input }] : [],
+      node === from.node && output === from.output ? [{ receive: receivers.get(target.name) as Receive, input }] : [],
     ),
   )
   const [first] = targets
   if (first === undefined) return () => {}
-  if (targets.length === 1) return first.input === 0 ? first.receive : (row) => first.receive(row, first.input)
+  if (targets.length === 1) return (row) => first.receive(row, first.input)
   const last = targets.length - 1
   return (row) => {
     // All but the last target receive a copy, because a user function may mutate the value.
