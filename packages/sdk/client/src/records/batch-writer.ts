@@ -29,6 +29,9 @@ export interface RecordContent {
 
 /** Up to this length, a loop over a string's characters is faster than a call into native code. */
 const SHORT_TEXT = 24
+/** Smaller buffers are not reused, and larger ones exceed the default `maxBatchBytes`, so both get their exact size. */
+const MIN_ROUNDED_BYTES = 64 * 1024
+const MAX_ROUNDED_BYTES = 1024 * 1024
 
 /**
  * Encodes records into a batch as soon as they are accepted. Strings are encoded directly into the buffer, and an
@@ -134,7 +137,9 @@ export class RecordBuffer {
  * one comes from Node's pool, which saves a lone record an allocation outside the heap.
  */
 function allocate(bytes: number): Buffer {
-  return allocateMessage(bytes, (size) => Buffer.allocUnsafe(size)) as Buffer
+  // Batches vary in size, and only a buffer of the same size is reused, so round up to a power of two.
+  const rounded = bytes < MIN_ROUNDED_BYTES || bytes > MAX_ROUNDED_BYTES ? bytes : 2 ** (32 - Math.clz32(bytes - 1))
+  return allocateMessage(rounded, (size) => Buffer.allocUnsafe(size)) as Buffer
 }
 
 /** Stores the names and values of the headers in `fields`, alternating, and returns how many of them there are. */

@@ -40,3 +40,10 @@ it('leaves out the inherited properties of headers', () => {
   buffer.append({ value: 'x', headers: Object.assign(Object.create({ inherited: 'a' }) as object, { own: 'b' }) }, 0)
   expect(readRecords(buffer.uncompressedBatch(), 0)[0]?.headers.map(({ key }) => key)).toEqual(['own'])
 })
+
+it('reuses the memory of a large batch for one of a different size', () => {
+  const first = new RecordBuffer(140_000)
+  const memory = first.section.buffer
+  first.recycle()
+  expect(new RecordBuffer(250_000).section.buffer === memory).toBe(true)
+})
