@@ -4,6 +4,8 @@ import { assert, property } from 'fast-check'
 import { expect, it } from 'vitest'
 import { type Event, events } from './events.ts'
 
+const TEXT = { value: json<string>() }
+
 it('steps without state do what the methods of arrays do', async () => {
   await assert(
     property(events({ latestMs: 1000 }), (list) => {
@@ -62,4 +64,15 @@ it('passes bytes and headers on unchanged, also through a repartition topic', ()
   }
   for (const topic of ['a', 'b']) driver.topic(topic).send(record)
   expect(driver.topic('out').read()).toEqual([record, record])
+})
+
+it('both inputs of a merge reach the same side of a join', () => {
+  const app = streams('merged')
+  const [a, b, c] = [app.stream('a', TEXT), app.stream('b', TEXT), app.stream('c', TEXT)]
+  a.merge(b)
+    .join('joined', c, { within: '1m' }, (left, right) => left + right)
+    .to('out')
+  const driver = testDriver(app)
+  for (const topic of ['a', 'b', 'c']) driver.topic(topic).send({ key: 'k', value: topic, timestamp: 1000 })
+  expect(driver.topic('out').readValues()).toEqual(['ac', 'bc'])
 })
