@@ -75,7 +75,8 @@ async function compare(clients: readonly InstalledClient[], bootstrap: readonly 
 
 async function newTopic(client: Client): Promise<string> {
   const name = `bench-${crypto.randomUUID()}`
-  await client.admin.createTopic({ name, partitions: 3 })
+  // The node would otherwise keep gigabytes of deleted topics in memory.
+  await client.admin.createTopic({ name, partitions: 3, configs: { 'file.delete.delay.ms': '0' } })
   return name
 }
 
