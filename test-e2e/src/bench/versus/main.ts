@@ -26,7 +26,7 @@ ${FILE_SYSTEM_USAGE}
   --before SOURCE  also measures an installed checkout or a commit of Millrace; its figures are never published
   --seconds 5      the length of a window; a step of the ramp takes half of it
   --rounds 3       the timed windows of each system in each load
-  --warm-up 300    the seconds that a load waits for Kafka's JIT compilers before it is skipped
+  --warm-up 300    the seconds that a load waits for Kafka's JIT compilers before it goes on without Kafka
   --cold           counts cold windows too, for a quick trial`
 const bench = benchmark(USAGE, {
   loads: DEFAULT_LOADS,
@@ -138,9 +138,11 @@ function recordRound(load: Load, windows: ReadonlyMap<string, Window>): void {
   }
 }
 
-async function compare(load: Load, all: readonly MeasuredCluster[]): Promise<void> {
+/** Returns false if a cluster was left out because it stayed cold. */
+async function compare(load: Load, all: readonly MeasuredCluster[]): Promise<boolean> {
   const isRamp = load === LOADS.ramp
   const clusters = all.filter(({ name }) => !isRamp || isProduct(name))
+  const cold = new Set<MeasuredCluster>()
   const turns = new Turns(load, isRamp ? seconds / 2 : seconds, warmUpSeconds)
   for (const cluster of clusters) if (!cluster.name.startsWith('Kafka')) await turns.warmUpV8(cluster)
   // Round 0 is not timed. The order alternates, so that a drift in the machine's speed favours no system.
@@ -148,15 +150,23 @@ async function compare(load: Load, all: readonly MeasuredCluster[]): Promise<voi
     say(`${load.title}: ${round === 0 ? 'warm-up' : `round ${round} of ${rounds}`}`)
     const windows = new Map<string, Window>()
     for (const cluster of round % 2 === 0 ? clusters.toReversed() : clusters) {
+      if (cold.has(cluster)) continue
       cluster.sync()
-      if (isRamp) throughput(load.title, cluster.name, await turns.highestRate(cluster), '/s')
-      else windows.set(cluster.name, await turns.warmWindow(cluster))
+      try {
+        if (isRamp) throughput(load.title, cluster.name, await turns.highestRate(cluster), '/s')
+        else windows.set(cluster.name, await turns.warmWindow(cluster))
+      } catch (error) {
+        if (!(error instanceof StillColdError)) throw error
+        say(`Left out of "${load.title}": ${error.message}`)
+        cold.add(cluster)
+      }
     }
     if (round > 0 && !isRamp) recordRound(load, windows)
   }
+  return cold.size === 0
 }
 
-/** Returns false if a load was skipped. */
+/** Returns false if a cluster was left out of a load. */
 async function compareAll(loads: readonly Load[]): Promise<boolean> {
   await using cleanup = (running = new AsyncDisposableStack())
   const systems = [...products, ...(loads.some((load) => load !== LOADS.ramp) ? variants : [])]
@@ -165,12 +175,7 @@ async function compareAll(loads: readonly Load[]): Promise<boolean> {
   for (const load of loads.filter(({ step, readers }) => step.startsWith('send') && readers === 0).toReversed())
     for (const cluster of clusters) await cluster.window(load, 1)
   let isComplete = true
-  for (const load of loads)
-    await compare(load, clusters).catch((error: unknown) => {
-      if (!(error instanceof StillColdError)) throw error
-      say(`Skipped "${load.title}". ${error.message}`)
-      isComplete = false
-    })
+  for (const load of loads) if (!(await compare(load, clusters))) isComplete = false
   return isComplete
 }
 
