@@ -143,10 +143,10 @@ export function isTime(ms: unknown): ms is number {
 
 /** Throws if a user function returned a promise, which would otherwise pass through the steps as an empty object. */
 export function refusePromise(value: unknown, what: string): void {
-  if (typeof value === 'object' && value instanceof Promise) rejectPromise(value, what)
+  if (typeof value === 'object' && value instanceof Promise) throwForPromise(value, what)
 }
 
-function rejectPromise(value: Promise<unknown>, what: string): never {
+function throwForPromise(value: Promise<unknown>, what: string): never {
   // Avoid an unhandled rejection, so that only the error below is reported.
   value.catch(() => undefined)
   throw new TypeError(`${what} is a promise. Only mapAsync and predict await promises.`)

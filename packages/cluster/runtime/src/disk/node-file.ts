@@ -54,7 +54,7 @@ export class NodeFile implements File {
   sizeBlocking(): number {
     if (this.closing !== null) throw closedError(this.path)
     try {
-      // Reading the last byte is much cheaper than `fstat`, after which Linux also journals the next write's timestamp.
+      // Reading the last byte is cheaper than `fstatSync`, which builds a `Stats` object.
       const isWhole = this.length === 0 || this.calls.readSync(this.fd, lastByte, 0, 1, this.length - 1) === 1
       return isWhole ? this.length : fstatSync(this.fd).size
     } catch (cause) {

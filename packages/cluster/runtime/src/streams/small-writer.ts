@@ -8,8 +8,8 @@ export const MAX_SMALL_WRITE_BYTES: number = 8 * 1024
 const scratch = Buffer.allocUnsafeSlow(MAX_SMALL_WRITE_BYTES)
 
 /**
- * Writes small messages to a connected socket with one system call. For such a message, Node's stream takes half as
- * much CPU time again as the kernel. Calls may alternate with `socket.write`: the order of the bytes is kept.
+ * Writes small messages to a connected socket with one system call. This avoids the overhead of Node's stream. Calls
+ * may alternate with `socket.write`: the order of the bytes is kept.
  */
 export class SmallWriter {
   readonly #socket: Socket

@@ -148,7 +148,7 @@ function string(bytes: Uint8Array, start: number): string | undefined {
     if (byte < 0x20 || byte >= 0x80 || byte === BACKSLASH) break
     if (byte === QUOTE) {
       cursor.at = end + 1
-      return end - start > MAX_JOINED ? UTF8.decode(bytes.subarray(start, end)) : shortText(bytes, start, end, hash)
+      return end - start > MAX_JOINED ? UTF8.decode(bytes.subarray(start, end)) : interned(bytes, start, end, hash)
     }
     hash = (31 * hash + byte) & (TEXT_SLOTS - 1)
   }
@@ -156,7 +156,7 @@ function string(bytes: Uint8Array, start: number): string | undefined {
 }
 
 // oxlint-disable-next-line max-params -- an options object would be one more allocation per string.
-function shortText(bytes: Uint8Array, start: number, end: number, hash: number): string {
+function interned(bytes: Uint8Array, start: number, end: number, hash: number): string {
   const known = recentTexts[hash] as string
   let at = start
   if (known.length === end - start) while (at < end && known.charCodeAt(at - start) === bytes[at]) at++

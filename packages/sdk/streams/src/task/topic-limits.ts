@@ -41,11 +41,11 @@ export function toTimestamp(time: number): number {
 export function rejectionReason(limits: TopicLimits, record: RecordContent, now: number): string | null {
   if (limits.isCompacted && record.key === null) return 'has no key, and the topic is compacted (cleanup.policy)'
   const problem = timeRefusal(limits, record.timestamp, now)
-  return problem ?? (mostBatchBytes(record) <= limits.maxBytes ? null : sizeRefusal(limits, batchBytes(record)))
+  return problem ?? (batchBytesBound(record) <= limits.maxBytes ? null : sizeRefusal(limits, batchBytes(record)))
 }
 
 /** An upper bound of `batchBytes`, which is much faster to compute. */
-function mostBatchBytes({ key, value, headers }: RecordContent): number {
+function batchBytesBound({ key, value, headers }: RecordContent): number {
   let bytes = BATCH_HEADER_BYTES + 3 + 4 * MAX_LENGTH_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
   // An iterator over a frozen array is slow, even if the array is empty.
   for (let at = 0; at < headers.length; at++) {
