@@ -19,7 +19,7 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a record waits for its leader for ever', [
     'sdk/client/src/producer/sender.ts',
-    'this.expire(queue, queue.takeExpired(now))',
+    'this.failed.expire(queue, queue.takeExpired(now))',
     '',
   ]),
   bug('a producer accepts any number of records', [
