@@ -42,7 +42,7 @@ async function started() {
 
 it('a follower recycles each frame that has waited for the disk as soon as its batches are written', async () => {
   const { cluster, send, heldFrames, intactBatches } = await started()
-  for (let count = 0; count < 5; count++) await send(4000)
+  for (let count = 0; count < 5; count++) await send(5000)
   expect([heldFrames(), intactBatches()]).toEqual([3, 2])
   await cluster.pass(1200)
   expect([heldFrames(), intactBatches()]).toEqual([2, 3])
@@ -52,16 +52,25 @@ it('a follower recycles each frame that has waited for the disk as soon as its b
 
 it('small batches that wait for the disk do not keep the traffic of other partitions in memory', async () => {
   const { cluster, send, heldFrames, intactBatches } = await started()
-  for (let count = 0; count < 3; count++) await send(4000)
+  for (let count = 0; count < 3; count++) await send(5000)
   for (let count = 0; count < 30; count++) await send(10, 1800)
   expect([cluster.named(2, 't', 1).log.endOffset, heldFrames()]).toEqual([31, 1])
   await cluster.pass(8000)
   expect([heldFrames(), intactBatches()]).toEqual([0, 33])
 })
 
+it('small frames that wait for the disk do not keep the buffer that they share in memory', async () => {
+  const { cluster, send, heldFrames, intactBatches } = await started()
+  for (let count = 0; count < 3; count++) await send(5000)
+  for (let count = 0; count < 3; count++) await send(2500)
+  expect(heldFrames()).toBe(1)
+  await cluster.pass(8000)
+  expect([heldFrames(), intactBatches()]).toEqual([0, 6])
+})
+
 it.each([0, 1200, 2400])('what a follower has acknowledged survives a power cut after %i ms', async (ms) => {
   const { cluster, send } = await started()
-  for (const size of [10, 4000, 4000, 10, 4000, 10]) await send(size, 1800)
+  for (const size of [10, 5000, 5000, 10, 5000, 10]) await send(size, 1800)
   await cluster.pass(ms)
   const committed = [0, 1].map((partition) => cluster.named(1, 't', partition).machine.highWatermark)
   cluster.hardware(2).kill(true)
