@@ -10,7 +10,6 @@ const SHOWN = 2000
 export class Application extends KillableProcess {
   readonly system: System['name']
   private output = ''
-  private readonly runs = new Map<string, number>()
 
   constructor({ name, command }: System, stateDir: string, bootstrap: string) {
     super()
@@ -20,15 +19,9 @@ export class Application extends KillableProcess {
     process.once('exit', () => this.killNow())
   }
 
-  /** How often a query has been started. */
-  runsOf(query: string): number {
-    return this.runs.get(query) ?? 0
-  }
-
   /** Starts a query, and resolves once it is reading events. */
   async start(name: string, query: string): Promise<void> {
     this.output = ''
-    this.runs.set(query, this.runsOf(query) + 1)
     this.child?.stdin?.write(`${name} ${query}\n`)
     await this.waitFor('started', () => (this.output.includes('running') ? true : null))
   }

@@ -8,21 +8,21 @@ import { QUERIES } from '../../../../packages/sdk/streams/test/nexmark/queries.t
 import { WARM_SHARE } from '../../harness/cluster/proc.ts'
 import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { Application } from './application.ts'
-import { CLOSING, measure } from './measure.ts'
+import { CLOSING, measure, warmUp } from './measure.ts'
 import { baseline, DECLARED, kafkaStreams, kafkaStreamsVersion, type System, UNDECLARED } from './systems.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 
-const USAGE = `npm run bench -- nexmark [--events 200000] [--queries q0,q5] [--rounds 3] [--warm-up 120] [--nodes 1] [--partitions 1] [--baseline CHECKOUT]
+const USAGE = `npm run bench -- nexmark [--events 200000] [--queries q0,q5] [--rounds 5] [--warm-up 120] [--nodes 1] [--partitions 1] [--baseline CHECKOUT]
 
 Each query reads the events with one worker, exactly once. With Java and KAFKA_LIBS=<directory of Apache Kafka's jars> Kafka Streams does the same in turn.
 Millrace runs with a declared partitioner. With several --partitions it also runs without one, and Kafka Streams runs only the queries without event-time windows.
 --baseline adds the library of another checkout. Only results for one partition on one node are published.
 Each system runs all queries in one process. A query is repeated four times, and then until the JVM's compilers use at most 5% of the CPU time, or for --warm-up seconds.
-A round in which the compilers were still busy does not count.`
+Then the systems take turns, so that a change in the machine's speed affects all. A round in which the compilers were still busy does not count.`
 const options = benchmark(USAGE, {
   events: '200000',
   queries: Object.keys(QUERIES).join(),
-  rounds: '3',
+  rounds: '5',
   'warm-up': '120',
   nodes: '1',
   partitions: '1',
@@ -114,17 +114,21 @@ async function run(): Promise<boolean> {
     closeWindows,
     answers: new Map<string, string>(),
   }
-  for (let round = 1; round <= rounds; round++)
-    for (const query of queries)
-      for (const application of applications) {
-        if (application.system === 'Kafka Streams' && partitions > 1 && !WITHOUT_EVENT_TIME.has(query)) continue
-        const { system, eventsPerCore, compilerShare, isRight } = await measure(deps, application, query)
+  for (const query of queries) {
+    const isComparable = partitions === 1 || WITHOUT_EVENT_TIME.has(query)
+    const measured = applications.filter(({ system }) => isComparable || system !== 'Kafka Streams')
+    for (const application of measured) await warmUp(deps, application, query)
+    for (let round = 1; round <= rounds; round++)
+      for (const application of round % 2 === 1 ? measured : measured.toReversed()) {
+        const { system } = application
+        const { eventsPerCore, compilerShare, isRight } = await measure(deps, application, query)
         say(
           `round ${round} ${query} ${system}: ${Math.round(eventsPerCore)} per core${isRight ? '' : ', WRONG RESULTS'}`,
         )
         if (isRight && compilerShare <= WARM_SHARE) add(query, system, eventsPerCore)
         isOk &&= isRight || !system.startsWith('Millrace')
       }
+  }
   return isOk
 }
 

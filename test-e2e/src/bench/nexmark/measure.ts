@@ -4,9 +4,8 @@ import { type Client, json } from '@millrace/client'
 import { answersOf, type Result, resultsOf } from '../../../../packages/sdk/streams/test/nexmark/answers.ts'
 import type { NexmarkEvent } from '../../../../packages/sdk/streams/test/nexmark/events.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
-import { compilerCpuMs, cpuMs, peakBytes, WARM_SHARE } from '../../harness/cluster/proc.ts'
+import { compilerCpuMs, cpuMs, WARM_SHARE } from '../../harness/cluster/proc.ts'
 import type { Application } from './application.ts'
-import type { System } from './systems.ts'
 
 /** The fraction of events at the start of a pass that is not measured, because tasks are still starting. */
 const STARTUP = 0.2
@@ -23,10 +22,7 @@ const WARM_UP_PASSES = 4
 export const CLOSING = { person: -1, auction: -2, bidder: -3 }
 
 export interface MeasureDeps {
-  /**
-   * The time limit for the warm-up. Once the limit is reached, no further warm-up pass starts, even if the JIT
-   * compilers are still busy.
-   */
+  /** After this long, a warm-up no longer waits for the JVM's compilers. */
   readonly warmUpMs: number
   readonly say: (line: string) => void
   readonly client: Client
@@ -38,45 +34,55 @@ export interface MeasureDeps {
 }
 
 export interface Measurement {
-  readonly query: string
-  readonly system: System['name']
-  readonly eventsPerSecond: number
   /** Events per second of application CPU time, excluding the JVM's JIT compilers. */
   readonly eventsPerCore: number
   /** The share of all CPU time that the JVM's compilers have used. */
   readonly compilerShare: number
-  /** The peak memory of the process so far, including earlier queries. */
-  readonly peakMegabytes: number
   /** Whether the results match the reference implementation. */
   readonly isRight: boolean
 }
 
-/** Repeats a query in the same process, and measures the first pass in which the JIT compilers are idle. */
-export async function measure(deps: MeasureDeps, application: Application, query: string): Promise<Measurement> {
-  const { client, warmUpMs, say } = deps
-  const { system } = application
-  const deadline = performance.now() + warmUpMs
+/** Repeats a query until the JIT compilers are idle. */
+export async function warmUp(deps: MeasureDeps, application: Application, query: string): Promise<void> {
+  const deadline = performance.now() + deps.warmUpMs
   for (let pass = 1; ; pass++) {
-    const name = `${query}-${system.toLowerCase().replace(' ', '-')}-${Date.now()}`
-    await client.admin.createTopic({ name: 'out', partitions: 1 })
-    await application.start(name, query)
-    const figures = await measurePass(deps, application, name)
-    const isIdle = figures.compilerShare <= WARM_SHARE && application.runsOf(query) > WARM_UP_PASSES
-    const isWarm = pass > 1 && (isIdle || performance.now() >= deadline)
-    const measured = isWarm ? { query, system, ...figures, isRight: await isRight(deps, query) } : null
-    await application.stop()
-    await cleanUp(client, name)
-    if (measured !== null) return measured
-    const compilers = figures.compilerShare > 0 ? `, compilers ${Math.round(figures.compilerShare * 100)}%` : ''
-    say(`  warm-up ${pass} of ${query} ${system}: ${Math.round(figures.eventsPerCore)} per core${compilers}`)
+    await using run = await start(deps.client, application, query)
+    const { eventsPerCore, compilerShare } = await measurePass(deps, application, run.name)
+    const compilers = compilerShare > 0 ? `, compilers ${Math.round(compilerShare * 100)}%` : ''
+    deps.say(`  warm-up ${pass} of ${query} ${application.system}: ${Math.round(eventsPerCore)} per core${compilers}`)
+    if (pass >= WARM_UP_PASSES && (compilerShare <= WARM_SHARE || performance.now() >= deadline)) return
   }
+}
+
+/** Runs a query once, and checks its results. */
+export async function measure(deps: MeasureDeps, application: Application, query: string): Promise<Measurement> {
+  await using run = await start(deps.client, application, query)
+  return { ...(await measurePass(deps, application, run.name)), isRight: await isRight(deps, query) }
+}
+
+/** Starts a query as a new application. Disposing of the result stops it and deletes its topics. */
+async function start(client: Client, application: Application, query: string): Promise<Run> {
+  const name = `${query}-${application.system.toLowerCase().replace(' ', '-')}-${Date.now()}`
+  await client.admin.createTopic({ name: 'out', partitions: 1 })
+  await application.start(name, query)
+  return {
+    name,
+    async [Symbol.asyncDispose]() {
+      await application.stop()
+      await cleanUp(client, name)
+    },
+  }
+}
+
+interface Run extends AsyncDisposable {
+  readonly name: string
 }
 
 async function measurePass(
   { client, events }: MeasureDeps,
   application: Application,
   name: string,
-): Promise<Omit<Measurement, 'query' | 'system' | 'isRight'>> {
+): Promise<Omit<Measurement, 'isRight'>> {
   const latest = (await client.admin.topicOffsets('events', 'latest')).reduce((sum: number, end) => sum + (end ?? 0), 0)
   const { pid } = application
   const read = (min: number): Promise<Sample> =>
@@ -84,7 +90,7 @@ async function measurePass(
       const offsets = await client.admin.groups.offsets(name)
       const count = offsets.reduce((sum, { topic, offset }) => sum + (topic === 'events' ? offset : 0), 0)
       if (count < min) return null
-      return { count, timeMs: performance.now(), cpuMs: cpuMs(pid), compilerMs: compilerCpuMs(pid) }
+      return { count, cpuMs: cpuMs(pid), compilerMs: compilerCpuMs(pid) }
     })
   const from = await read(Math.floor(events.length * STARTUP))
   await read(latest)
@@ -94,16 +100,13 @@ async function measurePass(
   const compilerMs = to.compilerMs - from.compilerMs
   if (count === 0) throw new Error(`${name} read all events before the measurement began. Use more --events.`)
   return {
-    eventsPerSecond: (count * 1000) / (to.timeMs - from.timeMs),
     eventsPerCore: (count * 1000) / (to.cpuMs - from.cpuMs - compilerMs),
     compilerShare: compilerMs / (to.cpuMs - from.cpuMs),
-    peakMegabytes: peakBytes(pid) / 2 ** 20,
   }
 }
 
 interface Sample {
   readonly count: number
-  readonly timeMs: number
   readonly cpuMs: number
   readonly compilerMs: number
 }
