@@ -71,6 +71,17 @@ describe('a producer', () => {
     await expect(producer.send(one('mixed', 'late'))).rejects.toThrow('The producer is disconnected')
   })
 
+  it('lets the application reuse a message while the first send waits for metadata', async () => {
+    const producer = await connect()
+    const message = { value: '' }
+    const sends = ['a', 'b'].map((value) => {
+      message.value = value
+      return producer.send({ topic: 'reused', messages: [message] })
+    })
+    await Promise.all(sends)
+    expect(await values('reused', 2)).toEqual(['a', 'b'])
+  })
+
   it('writes nothing of a call with an invalid message or option', async () => {
     const producer = await connect()
     await expect(producer.send({ topic: 'valid', messages: [{ value: 'a' }, { value: 1 as never }] })).rejects.toThrow(

@@ -182,10 +182,16 @@ export class Router {
 }
 
 /**
- * Copies a send that has to wait, because the application may reuse its entries and arrays as soon as `send` returns.
+ * Copies a send that has to wait, because the application may reuse its objects and arrays as soon as `send` returns.
  * The originals must not be kept either. If those of the first sends survive a garbage collection, V8 allocates those
  * of all later sends in the old generation, which makes each send a third more expensive.
  */
 function snapshot({ batch, writer, options, before }: Send): Send {
-  return { batch: batch.map(({ topic, messages }) => ({ topic, messages: [...messages] })), writer, options, before }
+  const entries = batch.map(({ topic, messages }) => ({ topic, messages: messages.map(copyMessage) }))
+  return { batch: entries, writer, options, before }
+}
+
+/** An instance of a class is kept as it is, because a partitioner may call its methods. */
+function copyMessage(message: Message): Message {
+  return Object.getPrototypeOf(message) === Object.prototype ? { ...message } : message
 }
