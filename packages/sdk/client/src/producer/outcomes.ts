@@ -7,19 +7,19 @@ export type DeliveryReport<K = Data, V = Data> =
   | { readonly record: ProducerRecord<K, V>; readonly sent: SentRecord; readonly error: null }
   | { readonly record: ProducerRecord<K, V>; readonly sent: null; readonly error: SendError }
 
-/** The promise of a call, with the functions that settle it. */
-export class Outcome<T> {
-  protected resolve!: (result: T) => void
-  protected reject!: (error: Error) => void
-  // Unlike `Promise.withResolvers`, this form is inlined by V8.
-  readonly promise: Promise<T> = new Promise((resolve, reject) => {
-    this.resolve = resolve
-    this.reject = reject
-  })
-}
+type Resolve<T> = (result: T) => void
+type Reject = (error: Error) => void
 
 /** Settles the promise of a `send`. */
-export class OneOutcome extends Outcome<SentRecord> implements Waiter {
+export class OneOutcome implements Waiter {
+  private readonly resolve: Resolve<SentRecord>
+  private readonly reject: Reject
+
+  constructor(resolve: Resolve<SentRecord>, reject: Reject) {
+    this.resolve = resolve
+    this.reject = reject
+  }
+
   sent(_index: number, record: SentRecord): void {
     this.resolve(record)
   }
@@ -41,11 +41,14 @@ export const UNCONVERTED: OutcomeFormat<readonly SentRecord[]> = {
 }
 
 /** Settles a promise as `AllOutcomes` does for a single record. */
-export class ConvertedOutcome<T> extends Outcome<T> implements Waiter {
+export class ConvertedOutcome<T> implements Waiter {
+  private readonly resolve: Resolve<T>
+  private readonly reject: Reject
   private readonly format: OutcomeFormat<T>
 
-  constructor(format: OutcomeFormat<T>) {
-    super()
+  constructor(resolve: Resolve<T>, reject: Reject, format: OutcomeFormat<T>) {
+    this.resolve = resolve
+    this.reject = reject
     this.format = format
   }
 
@@ -59,7 +62,13 @@ export class ConvertedOutcome<T> extends Outcome<T> implements Waiter {
 }
 
 /** Settles the promise of a `sendAll` when all its records have completed. */
-export class AllOutcomes<T> extends Outcome<T> implements Waiter {
+export class AllOutcomes<T> implements Waiter {
+  private resolve!: Resolve<T>
+  private reject!: Reject
+  readonly promise: Promise<T> = new Promise((resolve, reject) => {
+    this.resolve = resolve
+    this.reject = reject
+  })
   /** Created at the first outcome, so that the list of a small call dies young. */
   private outcomes: (SentRecord | Error)[] | null = null
   private readonly format: OutcomeFormat<T>
@@ -68,7 +77,6 @@ export class AllOutcomes<T> extends Outcome<T> implements Waiter {
   private failures = 0
 
   constructor(count: number, format: OutcomeFormat<T>, onFailure?: (error: Error, index: number) => void) {
-    super()
     this.left = count
     this.format = format
     this.onFailure = onFailure

@@ -29,7 +29,6 @@ import {
   ConvertedOutcome,
   type DeliveryReport,
   OneOutcome,
-  type Outcome,
   type OutcomeFormat,
   ReportedOutcome,
   UNCONVERTED,
@@ -184,7 +183,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
    * @internal
    */
   sendAs<T>(record: ProducerRecord<K, V>, format: OutcomeFormat<T>): Promise<T> {
-    return this.acceptOne(record, new ConvertedOutcome(format), this.acceptPlain)
+    return new Promise((resolve, reject) => void this.accept(record, new ConvertedOutcome(resolve, reject, format), 0))
   }
 
   /**
@@ -352,18 +351,13 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   }
 
   private sendOne(record: ProducerRecord<K, V>, options?: SendOptions): Promise<SentRecord> {
-    const outcome = new OneOutcome()
-    if (typeof options !== 'object') return this.acceptOne(record, outcome, this.acceptPlain)
-    return this.sendWith({ call: 'producer.send', options }, (this.acceptOne<SentRecord>).bind(this, record, outcome))
+    if (typeof options !== 'object') return this.acceptOne(record, this.acceptPlain)
+    return this.sendWith({ call: 'producer.send', options }, this.acceptOne.bind(this, record))
   }
 
-  private acceptOne<T>(record: ProducerRecord<K, V>, outcome: Outcome<T> & Waiter, accept: Accept<K, V>): Promise<T> {
-    try {
-      accept(record, outcome, 0)
-      return outcome.promise
-    } catch (error) {
-      return Promise.reject(error)
-    }
+  private acceptOne(record: ProducerRecord<K, V>, accept: Accept<K, V>): Promise<SentRecord> {
+    // Unlike `Promise.withResolvers`, this form is inlined by V8.
+    return new Promise((resolve, reject) => accept(record, new OneOutcome(resolve, reject), 0))
   }
 
   private sendMany(records: readonly ProducerRecord<K, V>[], options?: SendOptions): Promise<readonly SentRecord[]> {
