@@ -1,4 +1,4 @@
-import { ErrorCode, truncateText } from '@millrace/base'
+import { ErrorCode, totalLength, truncateText } from '@millrace/base'
 import {
   encodeResponse,
   type Api,
@@ -288,7 +288,7 @@ export class Exchange<Response = unknown> {
   respondParts(parts: readonly Uint8Array[]): void {
     if (this.finished) return
     this.parts = parts
-    for (const part of parts) this.responseBytes += part.length
+    this.responseBytes += totalLength(parts)
     this.finish()
   }
 
