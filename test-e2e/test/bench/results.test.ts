@@ -58,6 +58,12 @@ describe('published results', () => {
     figures: Object.entries(values).map(([column, value]) => ({ row, column, unit: '', value, rounds: 3 })),
   })
 
+  it('does not publish a comparison in which only Millrace was measured', () => {
+    const own = rates('Sends', { Millrace: 1, 'Millrace without fsync': 2 })
+    expect(publish('a', own, directory)).toEqual(['"Sends" has no figure of another system'])
+    expect(shown('a')).toContain('not been measured')
+  })
+
   it('compares at equal durability first, and then with the defaults', () => {
     const values = { Millrace: 1, 'Kafka with fsync': 2, 'Millrace without fsync': 3, Kafka: 4 }
     publish('kafka-throughput', rates('One send at a time', values), directory)

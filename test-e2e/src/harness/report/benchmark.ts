@@ -99,12 +99,18 @@ export function publish(name: string, result: Result, directory: string = PUBLIS
   const rows = Map.groupBy(origin(old) === origin(result) ? (old?.figures ?? []) : [], ({ row }) => row)
   const refusals: string[] = []
   for (const [row, figures] of Map.groupBy(result.figures, (figure) => figure.row)) {
-    const refusal = result.others?.length ? whyNotComparable({ ...result, figures }) : null
+    const refusal = result.others?.length
+      ? (whyOneSided(row, figures) ?? whyNotComparable({ ...result, figures }))
+      : null
     if (refusal === null) rows.set(row, figures)
     else refusals.push(refusal)
   }
   if (rows.size > 0) save(directory, name, { ...result, figures: [...rows.values()].flat() })
   return refusals
+}
+
+function whyOneSided(row: string, figures: readonly Figure[]): string | null {
+  return figures.every(({ column }) => /millrace/i.test(column)) ? `"${row}" has no figure of another system` : null
 }
 
 /** Writes one figure per line, so that a diff shows which figures changed. */
