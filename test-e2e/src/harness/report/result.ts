@@ -64,7 +64,8 @@ export function formatResult({ version, commit, machine, others = [], heading, f
     ...columns.map((name) => cells.filter(({ column }) => column === name).map(formatFigure)[0] ?? '–'),
   ])
   const systems = [`Millrace ${version}${commit === null ? '' : ` (${commit})`}`, ...others].join(', ')
-  const rounds = [...new Set(figures.flatMap((figure) => figure.rounds ?? []))].toSorted((a, b) => a - b).join(' or ')
+  const counts = figures.flatMap((figure) => figure.rounds ?? []).toSorted((a, b) => a - b)
+  const rounds = [...new Set([counts[0], counts.at(-1)])].join(' to ')
   const range = figures.some(({ spread }) => spread !== undefined) ? ', with their range' : ''
   const method = { '': '', '1': ' One round.' }[rounds] ?? ` Medians of ${rounds} rounds${range}.`
   return `${markdownTable([heading, ...columns], rows)}\n\n*${systems}; ${machine}.${method}*`
